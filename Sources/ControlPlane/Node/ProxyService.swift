@@ -75,6 +75,7 @@ struct ProxyService: Service {
             group.addTask { await self.discovery.run { await self.reloader.applyBackendChanges() } }
             group.addTask {
                 await self.runPeriodically(Self.memoryAndConnectionCheckInterval) {
+                    if self.proxy.overloadMonitor.isMemoryShort { await memory.trimIfNeeded() }
                     await self.proxy.overloadMonitor.updateConnectionLimit()
                 }
             }

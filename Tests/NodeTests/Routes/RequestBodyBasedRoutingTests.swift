@@ -243,7 +243,7 @@ struct RequestBodyBasedRoutingTests {
             pools:
               main:
                 backends: [{address: "\(backend.address)", max_connections: 1}]
-                queue: {limit: 100, timeout: 10m}
+                queue: {limit: 200, timeout: 10m}
                 timeouts: {response: 10m}
             admin: {address: "127.0.0.1:0"}
             """
@@ -252,9 +252,9 @@ struct RequestBodyBasedRoutingTests {
             var clients: [Client] = []
             var statuses: [Int] = []
             // Send sequentially, so that all but the last are inspected and queued.
-            let refused = #"apus_listener_errors_total{listener="web",reason="resources_exhausted"}"#
+            let refused = #"apus_errors_total{pool="main",reason="resources_exhausted"}"#
             let end = ContinuousClock.now + .seconds(300)
-            for index in 0..<75 {
+            for index in 0..<110 {
                 let client = try node.client()
                 clients.append(client)
                 try client.send(body)

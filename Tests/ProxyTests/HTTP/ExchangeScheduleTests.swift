@@ -13,11 +13,14 @@ import Testing
 /// Runs exchanges under random schedules of client, backend, timer and operator events.
 ///
 /// Invariants: each backend slot is released once, no request gets two responses, none is lost while its client waits,
-/// only retriable requests reach two backends, and no attempt starts at a backend that is down or draining.
+/// only retriable requests reach two backends, and no attempt starts at a backend that is down or draining. Clients that
+/// have left hold nothing.
 @Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ExchangeScheduleTests {
     private static let pools = [
         "",
         ", keepalive: 0",
+        ", response_buffering: true, max_connections: 2",
+        ", response_buffering: true, request_buffering: true, retries: {per_try_timeout: 1s, hedge: true}",
         ", max_connections: 2, queue: {limit: 3, timeout: 2s}",
         ", retries: {on: [503, connect_failure, reset], per_try_timeout: 1s, hedge: true}",
         ", retries: {on: [503], per_try_timeout: 1s}, abort_on_close: true",
@@ -79,6 +82,7 @@ import Testing
                 for _ in 0..<(self.random.chance(8) ? 3 : 0) { try self.checkingAttempts { try $0.operatorActs() } }
                 try self.checkingAttempts { try $0.step() }
             }
+            if self.random.chance(30) { self.disconnectClients() }
             try self.finish()
             self.check()
         }
@@ -162,6 +166,12 @@ import Testing
             case 7 where hasPendingRequest: self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart")
             case 8 where hasPendingRequest:
                 self.respond(index, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+            case 9 where hasPendingRequest, 10 where hasPendingRequest:
+                // A slow client receives only the first part, so that the rest may be buffered.
+                if self.random.chance(50) { for client in self.clients { client.wire.pause() } }
+                self.respond(index, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r")
+                wire.send("\n1\r\nb\r\n")
+                wire.send(self.random.element(["0\r\n\r\n", "0\r\n\r\nextra", "invalid\r\n", "0"]))
             case _ where hasPendingRequest: self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
             default: break
             }
@@ -194,6 +204,13 @@ import Testing
             }
         }
 
+        /// Checks that everything is freed without the help of a backend or a timeout.
+        private mutating func disconnectClients() {
+            for client in self.clients { client.wire.close() }
+            self.harness.settle()
+            self.violations += self.harness.heldResources.map { "\($0) after the clients have left" }
+        }
+
         /// Runs all remaining exchanges to completion or timeout.
         private mutating func finish() throws {
             for client in self.clients { client.wire.resume() }
@@ -219,9 +236,6 @@ import Testing
             if self.harness.worker.inFlightCount != 0 {
                 self.violations.append("\(self.harness.worker.inFlightCount) exchanges are left")
             }
-            if self.harness.worker.requestBufferUsage.bufferedBytes != 0 {
-                self.violations.append("\(self.harness.worker.requestBufferUsage.bufferedBytes) bytes are held")
-            }
             for client in self.clients {
                 let responses = client.wire.text.components(of: "HTTP/1.1 ")
                 let count = client.requests.count
@@ -234,6 +248,7 @@ import Testing
             for (number, request) in self.requests.enumerated() where request.sent > (request.mayRepeat ? 5 : 1) {
                 self.violations.append("request \(number) was sent \(request.sent) times")
             }
+            self.disconnectClients()
             self.harness.end()
         }
     }

@@ -344,22 +344,6 @@ import Testing
         }
     }
 
-    @Test func body_is_not_buffered_when_the_node_budget_is_spent() throws {
-        try self.runScript(", request_buffering: true") { harness in
-            harness.worker.requestBufferUsage.nodeBudget.adjustBufferedBytes(by: 64 << 20)
-            let client = try harness.client()
-            client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\nab")
-            harness.settle()
-            let backend = try #require(try harness.accept())
-            client.send("cdef")
-            harness.settle()
-            #expect(backend.text.hasSuffix("\r\n\r\nabcdef"))
-            backend.send(Self.ok)
-            harness.settle()
-            #expect(client.takeText().hasSuffix("ok"))
-        }
-    }
-
     @Test func either_side_of_a_tunnel_may_finish_first() throws {
         let request = "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n"
         for isClientFirst in [false, true] {

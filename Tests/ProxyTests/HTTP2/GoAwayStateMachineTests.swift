@@ -48,7 +48,7 @@ import Testing
     @Test func halfClosedClientStillGetsResponses() {
         var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
-        #expect(machine.inputClosed() == .none)
+        #expect(machine.inputClosed() == .sendFinalGoAway)
         #expect(machine.streamEnded() == .end)
         #expect(machine.inputClosed() == .close)
         var idle = GoAwayStateMachine()

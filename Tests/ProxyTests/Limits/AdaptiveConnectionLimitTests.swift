@@ -26,16 +26,16 @@ import Testing
         #expect(ceiling.currentLimit == 405)
     }
 
-    @Test func limit_recovers_gradually() {
-        var ceiling = AdaptiveConnectionLimit(minimum: 4, maximum: 100)
+    @Test func limit_recovers_within_five_updates() {
+        var ceiling = AdaptiveConnectionLimit(minimum: 4, maximum: 500_000)
         ceiling.update(memoryUsageFraction: 0.95, connectionCount: 10)
         #expect(ceiling.currentLimit == 9)
         var values: [Int] = []
-        for _ in 0..<20 {
+        for _ in 0..<5 {
             ceiling.update(memoryUsageFraction: 0.5, connectionCount: 9)
             values.append(ceiling.currentLimit)
         }
-        #expect(values.first == 13 && values.last == 100 && values == values.sorted())
+        #expect(values.first == 31_251 && values.last == 500_000 && values == values.sorted())
         // The next shortage starts afresh.
         ceiling.update(memoryUsageFraction: 0.9, connectionCount: 100)
         #expect(ceiling.currentLimit == 90)

@@ -226,15 +226,7 @@ struct ProxyFuzzer {
         func expectNone(_ count: Int, _ what: String) {
             if count != 0 { self.violations.append("\(count) \(what) at the end") }
         }
-        expectNone(worker.inFlightCount, "exchanges")
-        expectNone(worker.requestBufferUsage.bufferedBytes, "held bytes")
-        expectNone(worker.clients.connectionCount, "client connections")
-        expectNone(self.harness.server.overloadMonitor.connectionSemaphore.count, "slots of clients")
-        expectNone(self.harness.server.listenerResources.inFlightRequestSemaphore?.count ?? 0, "slots of requests")
-        expectNone(
-            self.harness.server.listenerResources.clientConnectionCounts.clientCount,
-            "clients with connections that are counted"
-        )
+        self.violations += self.harness.heldResources.map { "\($0) at the end" }
         for pool in self.pools {
             let name = pool.settings.name
             expectNone(

@@ -30,7 +30,9 @@ import Testing
                 "{match: {\(condition)}, \(generator.element(guards))\(generator.element(changes))pool: \(generator.element(targets))}"
             )
         }
-        let options = ["limited": ", max_connections: 1", "buffered": ", request_buffering: true"]
+        let options = [
+            "limited": ", max_connections: 1", "buffered": ", request_buffering: true, response_buffering: true",
+        ]
         let pools = self.pools.enumerated().filter { routes.joined().contains("pool: \($1)") || generator.chance(50) }
             .map { index, name in
                 "\(name == "limited" ? limited : name): {backends: ['192.0.2.9:\(index + 1)'], "

@@ -10,6 +10,10 @@ final class PendingDatagramQueue {
     fileprivate var datagrams: ArraySlice<[UInt8]> = []
     fileprivate var byteCount: Int = 0
     fileprivate var quotaWaiter: QuotaWaiter?
+    /// The pool whose share of the request buffers the datagrams use.
+    fileprivate let pool: PerLoopPoolState
+
+    fileprivate init(for pool: PerLoopPoolState) { self.pool = pool }
 
     func leavePoolQueue() { self.quotaWaiter.take()?.cancel() }
 
@@ -27,15 +31,13 @@ final class PendingDatagramQueue {
 extension DatagramSession {
     /// Buffers datagrams until the cluster grants the UDP session connection quota or reports that the pool is full.
     func queueAwaitingConnectionQuota(_ datagrams: [[UInt8]], now: UInt64) {
-        let held: PendingDatagramQueue = self.pendingDatagrams ?? PendingDatagramQueue()
+        let held: PendingDatagramQueue = self.pendingDatagrams ?? PendingDatagramQueue(for: self.pool)
         self.pendingDatagrams = held
         let size: Int = datagrams.reduce(0) { $0 + $1.count + PendingDatagramQueue.overheadPerDatagram }
-        if held.byteCount + size <= PendingDatagramQueue.maxBytes,
-            self.listener.worker.requestBufferUsage.hasCapacityForOptionalBuffering
-        {
+        if held.byteCount + size <= PendingDatagramQueue.maxBytes, held.pool.hasRoomForRequestData {
             held.datagrams += datagrams
             held.byteCount += size
-            self.listener.worker.requestBufferUsage.bufferedBytes += size
+            held.pool.countRequestData(size)
         } else {
             self.listener.countDroppedDatagrams(datagrams.count, .noBackend)
         }
@@ -52,7 +54,7 @@ extension DatagramSession {
     func discardPendingDatagrams() {
         guard let held = self.pendingDatagrams.take() else { return }
         held.leavePoolQueue()
-        self.listener.worker.requestBufferUsage.bufferedBytes -= held.byteCount
+        held.pool.countRequestData(-held.byteCount)
         if !held.datagrams.isEmpty { self.listener.countDroppedDatagrams(held.datagrams.count, .noBackend) }
     }
 

@@ -32,7 +32,7 @@ struct FilterChainBuilder {
         )
         filters += [
             listener.maxRequests == nil
-                ? nil : MaxConcurrentRequestsFilter(resources.concurrencyLimits.inFlightRequestSemaphore),
+                ? nil : MaxConcurrentRequestsFilter(listener: resources.concurrencyLimits),
             resources.nodeRequestCounter.map(MaxConcurrentRequestsFilter.init),
             listener.tls == nil ? nil : MisdirectedRequestFilter(),
             routes.oidcAuthenticators.map(OIDCEndpointFilter.init),

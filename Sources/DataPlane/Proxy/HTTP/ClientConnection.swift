@@ -314,12 +314,21 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
 
     /// Whether to read more from the client.
     ///
-    /// Back-pressure limits buffered input to one read.
+    /// Back-pressure limits buffered input to one read, plus what ``watchesForClose`` allows.
     private var acceptsInput: Bool {
         if self.closeState != .notClosing { return true }
-        if self.input.isStalled { return false }
+        if self.input.isStalled { return self.watchesForClose }
         // Stop reading requests from a client that does not read its responses.
         return self.exchange?.acceptsClientInput ?? self.isWritable
+    }
+
+    /// Whether to keep reading although input is waiting, since only a read shows that the client has left.
+    private var watchesForClose: Bool {
+        guard self.stream == nil, let exchange = self.exchange, exchange.stateMachine.response == .pending else {
+            return false
+        }
+        let waiting: Int = (self.input.unprocessedBytes?.readableBytes ?? 0) - (exchange.extras?.bufferedBodyBytes ?? 0)
+        return waiting < Exchange.guaranteedBodyBytes
     }
 
     /// Reads more from the client, or pauses under back-pressure.
@@ -336,6 +345,7 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
 
     func writabilityChanged(_ isWritable: Bool) {
         self.isWritable = isWritable
+        if !isWritable { self.worker.memoryGuard?.watch(from: self.worker) }
         if let exchange = self.exchange, !exchange.clientWritabilityChanged(now: self.worker.now) { return }
         guard isWritable else { return }
         self.queuedBytesAtLastCheck = -1

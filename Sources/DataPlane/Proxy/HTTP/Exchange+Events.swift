@@ -54,6 +54,7 @@ extension Exchange {
             self.upstream === upstream
         else { return }
         self.upstream = nil
+        if let buffer = self.extras?.responseBuffer { return buffer.backendClosed(upstream, error: error) }
         self.perform(BackendFailover.backendConnectionClosed(self, upstream, error: error, now: now), now: now)
     }
 
@@ -62,10 +63,16 @@ extension Exchange {
         guard self.attempt?.needsFlush == true else { return }
         self.attempt?.needsFlush = false
         self.upstream?.flush()
+        if self.upstream?.isWritable == false {
+            self.worker.memoryGuard?.watch(from: self.worker)
+        } else {
+            self.bufferedBodyWasSent()
+        }
     }
 
     /// Resumes reading the request body and restarts the client's timeout.
     func upstreamBecameWritable() {
+        self.bufferedBodyWasSent()
         if self.stateMachine.request == .receivingBody {
             let now = self.worker.now
             self.extras?.uploadRateTracker?.beginWaitingForClient(now: now)
@@ -78,6 +85,7 @@ extension Exchange {
     func responseReadComplete() {
         if let bodyFilter = self.extras?.bodyFilter { bodyFilter.backendPaused() }
         self.connection.flush()
+        if !self.isClientWritable { ResponseBuffer.readAhead(of: self) }
     }
 
     /// Handles the backend's half-close.
@@ -86,6 +94,16 @@ extension Exchange {
     func upstreamHalfClosed() { Tunnel.backendHalfClosed(in: self, now: self.worker.now) }
 
     /// Whether more response data can be accepted from the backend.
+    var acceptsResponseData: Bool { self.extras?.responseBuffer?.hasRoom ?? self.isClientWritable }
+
+    /// Continues a response that has waited for the client or a body filter, which may end the exchange.
+    func resumeResponse() {
+        if let buffer = self.extras?.responseBuffer { return buffer.forward() }
+        if self.isClientWritable { self.upstream?.resumeReading() }
+        self.extras?.bodySource?.sendMore(to: ResponseBodyStream(self))
+    }
+
+    /// Whether the client and the body filter can take more response data.
     var isClientWritable: Bool {
         self.connection.isWritable && self.extras?.bodyFilter?.hasPendingWork != true
     }
@@ -155,16 +173,19 @@ extension Exchange {
         guard SlowClientGuard.enforceMinimumDownloadRate(self, now: now) else { return false }
         if self.connection.isWritable {
             self.extras?.bodyFilter?.clientBecameWritable()
-            if self.isClientWritable { self.upstream?.resumeReading() }
             self.extras?.hedgedFirstAttempt?.connection?.resumeReading()
-            self.extras?.bodySource?.sendMore(to: ResponseBodyStream(self))
+            self.resumeResponse()
         }
         return true
     }
 
     /// Handles the client's half-close, after which it may still want the response.
     func clientHalfClosed(now: UInt64) {
-        if self.connection.stream == nil { self.observeAbandonment(now: now) }
+        // The end of a stream's input is routine, and says nothing about its connection.
+        if self.connection.stream?.isConnectionHalfClosed != false {
+            self.observeAbandonment(now: now)
+            HalfClosedClients.add(self)
+        }
         if let waiter = self.extras?.queuedRequest, waiter.isQueuedAtFullPool {
             return waiter.clientHalfClosed(now: now)
         }

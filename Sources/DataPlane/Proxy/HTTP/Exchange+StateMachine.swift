@@ -145,7 +145,7 @@ struct ExchangeStateMachine {
     private var hitStaleConnection = false
     private var retiredConnectionCount: UInt8 = 0
     private var interimResponseCount = 0
-    private var upstreamKeepAlive = false
+    private(set) var upstreamKeepAlive = false
 
     /// Whether an exchange is in progress.
     var isActive: Bool { self.request != .idle }

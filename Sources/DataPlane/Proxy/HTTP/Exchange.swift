@@ -143,7 +143,10 @@ final class Exchange {
     /// Picks a backend once any body buffering is done.
     func dispatch(to pool: PerLoopPoolState, now: UInt64) {
         let connection = self.connection
-        if self.extras != nil { RequestBuffering.convertToContentLength(of: self) }
+        if self.extras != nil {
+            RequestBuffering.convertToContentLength(of: self)
+            self.updateRequestBufferCharge()
+        }
         self.stats.readyAt = now
         self.pickBackend(from: pool, now: now)
         // Picking a backend may have ended this exchange.
@@ -214,6 +217,7 @@ final class Exchange {
         {
             return
         }
+        if let buffer = self.extras?.responseBuffer { return buffer.append(bytes) }
         let (pool, now) = (upstream.pool, self.worker.now)
         switch ResponseReader.read(self, &bytes, pool: pool, now: now) {
         case .retry(let step):

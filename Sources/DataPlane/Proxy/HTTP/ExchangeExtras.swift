@@ -23,6 +23,16 @@ final class ExchangeExtras {
     var suspensionReason: RequestSuspensionReason?
     /// The number of body bytes inspected but not yet forwarded.
     var bufferedBodyBytes = 0
+    /// The buffered body bytes that have been written to a backend which has yet to accept them.
+    var unsentBodyBytes: Int = 0
+    /// The bytes that the node's request buffer budget has counted for this request.
+    var requestBufferCharge: (share: BufferBudget.Share, bytes: Int)?
+    /// Set while the response is read ahead of the client.
+    var responseBuffer: ResponseBuffer?
+    /// Whether the backend has had to wait for the client despite `response_buffering`.
+    var hasResponseBufferOverflowed: Bool = false
+    /// The client's entries in the lists of half-closed clients.
+    var halfClosedEntries: [HalfClosedClients.Entry] = []
     /// The JSON body fields that may supply the load balancing hash key, in order of preference.
     var bodyHashKeySources: ArraySlice<Pool.JSONHashKey> = []
     /// Whether the request uses connection-based authentication, such as NTLM.
@@ -59,9 +69,9 @@ final class ExchangeExtras {
     /// identity.
     var droppedRequestTrailers = HeaderNameSet()
 
-    /// The memory charged to the event loop's buffer limit, in bytes.
+    /// The size of the buffered request data, in bytes.
     var bufferedBytes: Int {
-        (self.suspensionReason?.bufferedBytes ?? 0) + self.bufferedBodyBytes
+        (self.suspensionReason?.bufferedBytes ?? 0) + self.bufferedBodyBytes + self.unsentBodyBytes
     }
 
     /// Whether the request or its response is waiting for a filter's asynchronous operation.
@@ -71,7 +81,11 @@ final class ExchangeExtras {
 
     /// Releases buffer memory, retry slots and the body filter's resources.
     func releaseResources(on worker: Worker) {
-        worker.requestBufferUsage.bufferedBytes -= self.bufferedBytes
+        if let charge = self.requestBufferCharge.take() {
+            worker.requestBufferUsage.add(-charge.bytes, to: charge.share)
+        }
+        self.responseBuffer.take()?.discard()
+        while let entry = self.halfClosedEntries.popLast() { entry.remove() }
         self.retryPermits.releaseAll()
         if let timer = self.requestTimer { worker.timers.remove(timer) }
         if let timer = self.attemptTimer { worker.timers.remove(timer) }

@@ -73,13 +73,9 @@ struct RequestPipeline {
             }
             return self.prepareRequest(for: .rejection(rejection))
         case .suspend(let operation):
-            let worker = self.exchange.worker
-            guard worker.requestBufferUsage.isBelowLimit else {
-                return self.prepareRequest(for: .rejection(RequestRejection(.resourcesExhausted)))
-            }
             let suspended = SuspendedRequest(self.exchange, self.rawHead, at: position, operation: operation)
-            worker.requestBufferUsage.bufferedBytes += suspended.bufferedBytes
             self.exchange.ensureExtras().suspensionReason = .filter(suspended)
+            self.exchange.updateRequestBufferCharge()
             return self.prepareRequest(for: .suspended)
         }
     }

@@ -27,8 +27,8 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     private var idleSince: UInt64
     /// When the connection's idle timeout expires, saved while its timer is set to fire earlier to release unused memory.
     private var deferredIdleDeadline: UInt64?
-    /// The open extended CONNECT streams, such as WebSockets (RFC 8441).
-    private var tunnelStreams: [DownstreamStream] = []
+    /// Whether the client has closed its side, and so opens no more flow control windows.
+    private var isHalfClosed: Bool = false
     private var discardedBytes = 0
     /// The bytes that the client had yet to receive when the close was last postponed.
     private var undeliveredBytesAtLastCheck = Int.max
@@ -78,7 +78,6 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     }
 
     func streamBegan(_ stream: DownstreamStream) {
-        if stream.requestsUpgrade { self.tunnelStreams.append(stream) }
         self.perform(self.stateMachine.streamBegan())
         // Start draining only now that a request has arrived, and still serve that request. If new connections got
         // GOAWAY at once during shutdown, a client that waits for SETTINGS before its first request would reconnect
@@ -87,7 +86,6 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     }
 
     func streamEnded(_ stream: DownstreamStream) {
-        if stream.requestsUpgrade { self.tunnelStreams.removeAll { $0 === stream } }
         self.perform(self.stateMachine.streamEnded())
     }
 
@@ -223,8 +221,15 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
 
     override func inputEnded() {
         self.perform(self.stateMachine.inputClosed())
-        for tunnel in self.tunnelStreams { tunnel.connectionHalfClosed() }
-        for stream in self.session.streams { (stream.delegate as? DownstreamStream)?.inputClosed() }
+        self.isHalfClosed = true
+        for stream in self.session.streams { (stream.delegate as? DownstreamStream)?.connectionHalfClosed() }
+    }
+
+    /// Ends the streams that wait for a window update from a client that can send none.
+    override func didFlush() {
+        guard self.isHalfClosed, !self.hasOutput else { return }
+        for case let stream as DownstreamStream in self.session.streams.compactMap(\.delegate)
+        where stream.queuedBytes > 0 && !stream.needsFlush { stream.cancel() }
     }
 
     override func connectionEnded(_ error: (any Error)?) {

@@ -69,6 +69,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
             guard self.session.hasMoreOutput else { break }
         }
         self.session.dispatchEvents()
+        self.didFlush()
         guard self.session.isTerminated, !self.didReportSessionEnd, self.transport != nil else { return }
         self.didReportSessionEnd = true
         self.sessionEnded()
@@ -79,6 +80,9 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
 
     /// Called at the end of an event loop iteration, just before the pending HTTP/2 frames are written.
     func willFlush() {}
+
+    /// Called after the frames have been written, as far as the peer accepts them.
+    func didFlush() {}
 
     final override var unsentBytes: Int {
         self.transport?.isWritable == false ? self.transport?.unacknowledgedBytes ?? 0 : 0

@@ -1,16 +1,16 @@
 /// The node's client connection limit: set by its file descriptors, and reduced under memory pressure.
 ///
 /// Freed memory is not returned to the OS immediately, so high but stable usage means little. The limit drops by a
-/// tenth each time usage grows further, and rises again once there is enough memory.
+/// tenth each time usage grows further, and is back at its maximum five updates after there is enough memory.
 struct AdaptiveConnectionLimit: Equatable {
     /// The memory usage fractions above which the connection limit is lowered (high) and below which it is raised
     /// (low).
     private static let memoryHighWatermark = 0.9
-    private static let memoryLowWatermark = 0.8
+    static let memoryLowWatermark = 0.8
     /// How much the fraction of memory in use must grow before the connection limit is lowered again.
     ///
     /// This allows twenty reductions between 90% and 100% memory use.
-    private static let minMemoryUsageGrowth = 0.005
+    static let minMemoryUsageGrowth = 0.005
 
     let minimum: Int
     let maximum: Int
@@ -30,7 +30,7 @@ struct AdaptiveConnectionLimit: Equatable {
     mutating func update(memoryUsageFraction: Double, connectionCount: Int) {
         if memoryUsageFraction < Self.memoryLowWatermark {
             self.memoryUsageAtLastReduction = 0
-            self.currentLimit = min(self.maximum, self.currentLimit + max(self.currentLimit / 10, self.minimum))
+            self.currentLimit = min(self.maximum, max(2 * self.currentLimit, self.maximum / 16 + 1))
         } else if memoryUsageFraction >= Self.memoryHighWatermark,
             memoryUsageFraction >= self.memoryUsageAtLastReduction + Self.minMemoryUsageGrowth
         {

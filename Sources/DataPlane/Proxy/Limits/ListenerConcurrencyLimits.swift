@@ -5,6 +5,7 @@ import Backends
 final class ListenerConcurrencyLimits: Sendable {
     let connectionLimiter: ListenerConnectionLimiter
     let inFlightRequestSemaphore: NonBlockingSemaphore
+    let halfClosedClients: HalfClosedClients = HalfClosedClients()
     // The limits for these counters are in the listener's settings.
     let tlsHandshakes: NonBlockingSemaphore = NonBlockingSemaphore()
     let quicHandshakes: NonBlockingSemaphore = NonBlockingSemaphore()

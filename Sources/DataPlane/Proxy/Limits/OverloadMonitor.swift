@@ -13,6 +13,7 @@ package final class OverloadMonitor: Sendable {
     private static let reservedDescriptors = 16
     private static let reservedDescriptorsPerLoop = 4
     private static let maxIdleConnections: Int = 65_536
+    private static let maxRequestBufferBytesPerLoop: Int = 128 << 20
     /// The idle timeout in nanoseconds for client connections while the node is at its connection limit.
     private static let idleTimeoutAtConnectionLimit: UInt64 = 5_000_000_000
 
@@ -22,11 +23,13 @@ package final class OverloadMonitor: Sendable {
         /// `max_memory` in bytes, or nil to follow the cgroup.
         let configuredMemoryLimit: Int?
         let windowBudget: ReceiveWindowBudget
+        var isMemoryShort: Bool = false
         var throttle: LogThrottle<String> = LogThrottle()
     }
 
     /// The limit on all client connections.
     let connectionSemaphore: NonBlockingSemaphore
+    private let memoryGuard: MemoryGuard
     /// The limit on idle backend connections.
     private let idlePermits: NonBlockingSemaphore = NonBlockingSemaphore()
     /// The node's adaptive connection limit and the memory limit that it depends on.
@@ -42,6 +45,7 @@ package final class OverloadMonitor: Sendable {
     /// Computes the node's limits and applies them to the workers.
     init(_ node: Configuration.NodeSettings, workers: [Worker], cluster: DataPlaneClusterBridge, logger: Logger) {
         (self.workers, self.clusterBridge, self.logger) = (workers, cluster, logger)
+        self.memoryGuard = MemoryGuard(logger: logger)
         let capacity = Self.initialCapacity(node, eventLoopCount: workers.count)
         let connectionCounter = NonBlockingSemaphore(limit: capacity.connectionLimit.currentLimit)
         (self.connectionCapacity, self.connectionSemaphore) = (NIOLockedValueBox(capacity), connectionCounter)
@@ -50,7 +54,19 @@ package final class OverloadMonitor: Sendable {
             worker.idleBudget = IdleBudget(sharing: self.idlePermits, loops: workers.count)
             worker.clients.capacity.connectionSemaphore = connectionCounter
             worker.http2Buffers.windowBudget = capacity.windowBudget
+            worker.memoryGuard = self.memoryGuard
         }
+        self.applyMemoryLimit(node.maxMemoryBytes ?? ProcessLimits.memoryLimit.bytes, isShort: false)
+    }
+
+    /// Derives the buffer budgets from the node's memory limit, which can change with its cgroup.
+    private func applyMemoryLimit(_ bytes: Int, isShort: Bool) {
+        self.memoryGuard.setLimit(bytes)
+        // All workers share the budgets of the first.
+        guard let worker = self.workers.first else { return }
+        worker.requestBufferUsage.setLimit(min(bytes / 8, Self.maxRequestBufferBytesPerLoop * self.workers.count))
+        worker.responseBufferUsage.setLimit(isShort ? 0 : bytes / 4)
+        if isShort { self.memoryGuard.checkOnce(from: worker) }
     }
 
     /// Returns the initial capacity: half the descriptors, since each client may also need a backend connection.
@@ -68,6 +84,9 @@ package final class OverloadMonitor: Sendable {
             windowBudget: ReceiveWindowBudget(memoryLimit: node.maxMemoryBytes ?? ProcessLimits.memoryLimit.bytes)
         )
     }
+
+    /// Whether the node uses so much memory that its limits cannot recover until free pages are returned to the OS.
+    package var isMemoryShort: Bool { self.connectionCapacity.withLockedValue { $0.isMemoryShort } }
 
     /// Checks memory and connections, and adapts the limit on connections; to be called every second.
     package func updateConnectionLimit() async {
@@ -95,6 +114,8 @@ package final class OverloadMonitor: Sendable {
                 capacity.configuredMemoryLimit ?? max(1, available.bytes / (available.isExclusive ? 1 : instances))
             let part = memory / Double(memoryLimit)
             capacity.windowBudget.update(memoryLimit: memoryLimit, usedFraction: part)
+            capacity.isMemoryShort = part >= AdaptiveConnectionLimit.memoryLowWatermark
+            self.applyMemoryLimit(memoryLimit, isShort: capacity.isMemoryShort)
             capacity.connectionLimit.update(memoryUsageFraction: part, connectionCount: count)
             return capacity.connectionLimit.currentLimit
         }
@@ -103,6 +124,7 @@ package final class OverloadMonitor: Sendable {
             limit: ProcessLimits.openFileLimit,
             threads: self.workers.count
         )
+        if lacksDescriptors { self.workers.first?.clients.capacity.halfClosedClients.evictAll() }
         let lacksMemory: Bool = self.connectionCapacity.withLockedValue { limit < $0.connectionLimit.maximum }
         if isFull || lacksDescriptors || lacksMemory || !self.idlePermits.hasFreeSlot {
             // Unless descriptors are short, connections in regular use are worth more than what closing them frees.

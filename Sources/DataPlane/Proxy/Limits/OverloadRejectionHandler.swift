@@ -100,10 +100,20 @@ struct ClientConnectionCapacity {
     var rejectionsInProgress: NonBlockingSemaphore = NonBlockingSemaphore()
     /// Whether a client was rejected since the last periodic check.
     var hasRejected: Bool = false
+    /// The half-closed clients of all event loops.
+    var halfClosedClients: HalfClosedClients = HalfClosedClients()
+
+    /// Counts a new connection, which replaces a half-closed client if the node is full.
+    func acquire() {
+        if !self.connectionSemaphore.hasFreeSlot { _ = self.halfClosedClients.evictOldest() }
+        self.connectionSemaphore.forceAcquire()
+    }
 }
 
 extension Worker {
-    var canAcceptClient: Bool { self.clients.capacity.connectionSemaphore.hasFreeSlot }
+    var canAcceptClient: Bool {
+        self.clients.capacity.connectionSemaphore.hasFreeSlot || !self.clients.capacity.halfClosedClients.isEmpty
+    }
 
     /// Whether another rejected client can get a 503.
     ///

@@ -97,6 +97,9 @@ package final class FailureLogger: Sendable {
             fields = [
                 "pool": pool, "remedy": "set 'timeouts.keepalive' below the backend's idle timeout, or 'keepalive: 0'",
             ]
+        case .requestBuffersFull(let pool):
+            message = "request buffers are full; streaming the pool's large request bodies"
+            fields = ["pool": pool, "remedy": "add memory or nodes, or limit uploads with client_limit"]
         case .other:
             message = "too many distinct request failures to log individually; logging only their total"
             fields = ["remedy": "run 'apus pools' or check the access log for details"]

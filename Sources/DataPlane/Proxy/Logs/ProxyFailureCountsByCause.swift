@@ -24,6 +24,8 @@ struct ProxyFailureCountsByCause: Sendable {
         case staticFile(directory: String, cause: String)
         /// A backend closed a reused connection, and the request could not be repeated.
         case closedOnReuse(pool: String)
+        /// A request body was streamed because its pool had used its share of the request buffers.
+        case requestBuffersFull(pool: String)
         /// All further kinds of failure, once ``maxDistinctFailureKinds`` distinct ones are being counted.
         case other
     }

@@ -58,7 +58,7 @@ final class ClientConnectionRegistry {
 
     private func connectionOpened() {
         self.connectionCount += 1
-        self.capacity.connectionSemaphore.forceAcquire()
+        self.capacity.acquire()
     }
 
     private func connectionClosed() {

@@ -67,7 +67,11 @@ final class Worker: @unchecked Sendable {
     var idleBudget: IdleBudget = IdleBudget()
     /// When this loop may next ask all loops to close their idle connections.
     private var nextShedAt: UInt64 = 0
-    var requestBufferUsage = PerLoopRequestBufferUsage()
+    /// The node's budget for request data that waits for routing, a filter, a backend or a mirror.
+    private(set) var requestBufferUsage: BufferBudget = BufferBudget()
+    /// The node's budget for `response_buffering`.
+    private(set) var responseBufferUsage: BufferBudget = BufferBudget()
+    var memoryGuard: MemoryGuard?
     private(set) var allWorkers: [Worker] = []
     private var wallClock = WallClock()
 
@@ -98,7 +102,9 @@ final class Worker: @unchecked Sendable {
     func setPeerWorkers(_ allWorkers: [Worker]) {
         self.allWorkers = allWorkers
         if let first = allWorkers.first {
-            self.requestBufferUsage.nodeBudget = first.requestBufferUsage.nodeBudget
+            self.requestBufferUsage = first.requestBufferUsage
+            self.responseBufferUsage = first.responseBufferUsage
+            self.clients.capacity.halfClosedClients = first.clients.capacity.halfClosedClients
             self.clients.capacity.rejectionsInProgress = first.clients.capacity.rejectionsInProgress
         }
     }
@@ -247,7 +253,10 @@ final class Worker: @unchecked Sendable {
         let endpoint: Endpoint? = code == EADDRNOTAVAIL ? backend.shared.endpoint : nil
         guard now >= (endpoint == nil ? self.nextShedAt : backend.nextShedAt) else { return }
         backend.nextShedAt = now + 100_000_000
-        if endpoint == nil { self.nextShedAt = backend.nextShedAt }
+        if endpoint == nil {
+            self.nextShedAt = backend.nextShedAt
+            self.clients.capacity.halfClosedClients.evictAll()
+        }
         self.shedIdleConnections(idleFor: 0, to: endpoint)
         for other in self.allWorkers where other !== self {
             other.eventLoop.execute { other.shedIdleConnections(idleFor: 0, to: endpoint) }

@@ -114,9 +114,18 @@ final class DownstreamStream: StreamConnectionAdapter {
         self.notifyDelegate { $0.connected() }
     }
 
-    /// Resets an incomplete request when the client half-closes the connection.
-    func inputClosed() {
-        if !self.requestsUpgrade, !self.stream.isInboundMessageComplete, self.stream.violation == nil { self.cancel() }
+    /// Handles the client's half-close of the whole connection, after which only a complete request can be served.
+    func connectionHalfClosed() {
+        self.isConnectionHalfClosed = true
+        guard !self.requestsUpgrade else { return self.deliverInput() }
+        guard self.stream.violation == nil else { return }
+        guard self.stream.isInboundMessageComplete else { return self.cancel() }
+        guard let exchange = (self.delegate as? ClientConnection)?.exchange else { return }
+        if exchange.stateMachine.request == .complete {
+            exchange.clientHalfClosed(now: exchange.worker.now)
+        } else {
+            HalfClosedClients.add(exchange)
+        }
     }
 
     // MARK: The response
@@ -159,12 +168,6 @@ final class DownstreamStream: StreamConnectionAdapter {
     }
 
     // MARK: Tunnels
-
-    /// Treats the connection's half-close as the end of this tunnel's input.
-    func connectionHalfClosed() {
-        self.isConnectionHalfClosed = true
-        self.deliverInput()
-    }
 
     /// Whether the client has finished sending and all its data was delivered.
     ///

@@ -78,9 +78,10 @@ struct GoAwayStateMachine {
     /// Handles the client's half-close.
     mutating func inputClosed() -> Action {
         if self.streamCount == 0 || self.state == .ending { return .close }
-        // Existing requests still get responses, as far as flow control allows.
+        // Existing requests still get responses, as far as flow control allows. If the client has closed its socket,
+        // the GOAWAY provokes a TCP reset, which ends them at once.
         self.state = .refusing
-        return .none
+        return .sendFinalGoAway
     }
 
     /// Ends the connection after a fatal error, regardless of open streams.

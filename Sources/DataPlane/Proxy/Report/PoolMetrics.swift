@@ -27,6 +27,8 @@ struct PoolMetrics: Sendable {
     var droppedMirrorRequests: UInt64 = 0
     /// The number of retries denied by the pool's retry budget or its limit on concurrent retries.
     var retriesRefused: UInt64 = 0
+    /// The number of responses that exceeded each ``ResponseBuffer/Limit``.
+    var responseBufferOverflows: SparseCounts = SparseCounts()
 
     /// Counts a response; codes outside 100 to 999 do not occur.
     mutating func countResponse(status: Int) {
@@ -58,6 +60,7 @@ struct PoolMetrics: Sendable {
         self.mirroredRequests &+= other.mirroredRequests
         self.droppedMirrorRequests &+= other.droppedMirrorRequests
         self.retriesRefused &+= other.retriesRefused
+        self.responseBufferOverflows.merge(other.responseBufferOverflows)
     }
 }
 
@@ -107,6 +110,10 @@ extension PoolReport {
         self.mirroredRequests = Int(clamping: metrics.mirroredRequests)
         self.droppedMirrorRequests = Int(clamping: metrics.droppedMirrorRequests)
         self.retriesRejected = Int(clamping: metrics.retriesRefused)
+        for limit in ResponseBuffer.Limit.allCases where self.responseBufferBytes != nil {
+            let count: UInt64? = metrics.responseBufferOverflows.entries.first { $0.number == limit.rawValue }?.count
+            self.responseBufferOverflows[limit.name] = Int(clamping: count ?? 0)
+        }
         self.traffic = self.trafficStats(durationBucketCounts: metrics.requestDurations.bucketCounts)
     }
 

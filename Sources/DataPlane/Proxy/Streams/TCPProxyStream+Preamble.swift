@@ -54,7 +54,7 @@ extension TCPProxyStream {
     func attachClient(_ connection: Connection, tls: DownstreamTLSState?) {
         self.clientSide = TCPStreamSide(.client, of: self, on: connection, tls: tls)
         self.worker.tcpStreams.append(self)
-        self.worker.clients.capacity.connectionSemaphore.forceAcquire()
+        self.worker.clients.capacity.acquire()
         self.listener.metrics.openConnections += 1
         self.listener.metrics.acceptedConnections &+= 1
         self.stats.startedAt = self.worker.now

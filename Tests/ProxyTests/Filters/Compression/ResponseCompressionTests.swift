@@ -199,6 +199,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [1, 3]) func a_buffered_response_is_compressed_after_its_backend_is_free(parts: Int) throws {
+        try self.runScript { harness in
+            try harness.reload(", response_buffering: true")
+            let (client, backend) = try self.sendRequest(harness)
+            let part = String(repeating: "abc", count: 300_000 / parts)
+            client.pause()
+            for index in 0..<parts {
+                backend.send((index == 0 ? "\(Self.head)Content-Length: 900000\r\n\r\n" : "") + part)
+            }
+            harness.settle()
+            #expect(harness.inFlight == [0, 0, 0] && harness.worker.inFlightCount == 1)
+            client.resume()
+            harness.settle()
+            let payload = try self.payload(client)
+            #expect(payload.isWhole && payload.text == String(repeating: part, count: parts))
+        }
+    }
+
     @Test func client_disconnect_releases_the_encoder() throws {
         try self.runScript { harness in
             let (client, backend) = try self.sendRequest(harness)

@@ -23,7 +23,7 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
     var settings: Route.Mirror?
     /// The mirrored request being built.
     ///
-    /// Its bytes count against the event loop's buffer limit.
+    /// Its bytes count against the mirror pool's share of the request buffers.
     private var requestBuffer: MirrorRequestBuffer?
 
     override func onUpstreamRequest(_ head: inout ByteBuffer, original request: RequestView, _ context: FilterContext) {
@@ -33,7 +33,7 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
             worker.random.nextIntBelow(1_000_000) < mirror.ratePerMillion
         else { return }
         let pool: PerLoopPoolState = context.pool(at: mirror.poolIndex)
-        guard context.remainingContentLength ?? 0 <= UInt64(mirror.maxBodyBytes), worker.requestBufferUsage.isBelowLimit
+        guard context.remainingContentLength ?? 0 <= UInt64(mirror.maxBodyBytes), pool.hasRoomForRequestData
         else {
             pool.metrics.droppedMirrorRequests &+= 1
             return
@@ -56,7 +56,7 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
             ByteBuffer(bytes: context.proxyHeader.serialized($0))
         }
         copy.usesConnectionAuth = request.parser.request.usesNTLMOrNegotiateAuth
-        worker.requestBufferUsage.bufferedBytes += copy.bufferedBytes
+        pool.countRequestData(copy.bufferedBytes)
         self.requestBuffer = copy
         context.observeRequestBody(with: self)
     }
@@ -64,16 +64,16 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
     func upstreamHeadChanged(to head: ByteBuffer, _ context: FilterContext) {
         guard let previous = self.requestBuffer?.head else { return }
         self.requestBuffer?.head = ByteBuffer(bytes: head.readableBytesView)
-        context.worker.requestBufferUsage.bufferedBytes += head.readableBytes - previous.readableBytes
+        self.requestBuffer?.pool.countRequestData(head.readableBytes - previous.readableBytes)
     }
 
     func bodyForwarded(_ chunk: ByteBuffer, _ context: FilterContext) {
         guard var copy = self.requestBuffer.take() else { return }
-        if context.worker.requestBufferUsage.isBelowLimit, copy.appendIfWithinLimit(chunk) {
+        if copy.pool.hasRoomForRequestData, copy.appendIfWithinLimit(chunk) {
             self.requestBuffer = copy
-            context.worker.requestBufferUsage.bufferedBytes += chunk.readableBytes
+            copy.pool.countRequestData(chunk.readableBytes)
         } else {
-            context.worker.requestBufferUsage.bufferedBytes -= copy.bufferedBytes
+            copy.pool.countRequestData(-copy.bufferedBytes)
             copy.pool.metrics.droppedMirrorRequests &+= 1
         }
     }
@@ -86,7 +86,7 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
     override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {
         self.settings = nil
         if let unsent = self.requestBuffer.take() {
-            context.worker.requestBufferUsage.bufferedBytes -= unsent.bufferedBytes
+            unsent.pool.countRequestData(-unsent.bufferedBytes)
         }
     }
 }

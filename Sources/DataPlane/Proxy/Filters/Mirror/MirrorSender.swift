@@ -24,7 +24,7 @@ final class MirrorSender {
 
     /// Sends a mirrored request, or drops it if there is no capacity.
     ///
-    /// Its bytes count toward the event loop's buffer limit until it ends.
+    /// Its bytes count toward the pool's share of the request buffers until it ends.
     func send(_ requestCopy: MirrorRequestBuffer, now: UInt64) {
         guard !self.sendOrDropUnlessAwaitingQuota(requestCopy, now: now) else { return }
         let waiter = QuotaWaiter(in: self.pool, tried: TriedBackends(), now: now) {
@@ -58,7 +58,7 @@ final class MirrorSender {
     }
 
     private func drop(_ requestCopy: MirrorRequestBuffer) {
-        self.pool.worker.requestBufferUsage.bufferedBytes -= requestCopy.bufferedBytes
+        self.pool.countRequestData(-requestCopy.bufferedBytes)
         self.pool.current.metrics.droppedMirrorRequests &+= 1
     }
 
@@ -70,7 +70,7 @@ final class MirrorSender {
         var head: ByteBuffer = requestCopy.head
         if BackendHost.isUnexpanded(in: head) {
             head = BackendHost.head(head, for: backend, in: self.pool)
-            self.pool.worker.requestBufferUsage.bufferedBytes += head.readableBytes - requestCopy.head.readableBytes
+            self.pool.countRequestData(head.readableBytes - requestCopy.head.readableBytes)
         }
         let request = MirrorRequest(requestCopy, head: head, lease)
         if let connection = backend.idleMirrorConnections.popLast() {
@@ -152,7 +152,7 @@ final class MirrorSender {
 
     private func releaseInFlightCapacity(of request: borrowing MirrorRequest) {
         self.inFlightCount -= 1
-        self.pool.worker.requestBufferUsage.bufferedBytes -= request.bytes.readableBytes
+        self.pool.countRequestData(-request.bytes.readableBytes)
     }
 
     /// Keeps a mirror connection for reuse.

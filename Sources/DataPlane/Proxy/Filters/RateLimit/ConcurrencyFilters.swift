@@ -25,12 +25,21 @@ final class ClientConcurrencyLimitFilter: HTTPFilter {
 /// Applies the `max_requests` of a listener or the node, which bounds the concurrent requests of all clients.
 final class MaxConcurrentRequestsFilter: HTTPFilter {
     private let requestSemaphore: NonBlockingSemaphore
+    /// The listener's half-closed clients, or nil if the limit is the node's.
+    private let halfClosedClients: HalfClosedClients?
 
-    init(_ counter: NonBlockingSemaphore) { self.requestSemaphore = counter }
+    init(_ counter: NonBlockingSemaphore) { (self.requestSemaphore, self.halfClosedClients) = (counter, nil) }
+
+    init(listener limits: ListenerConcurrencyLimits) {
+        (self.requestSemaphore, self.halfClosedClients) = (limits.inFlightRequestSemaphore, limits.halfClosedClients)
+    }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        guard self.requestSemaphore.tryAcquire() else {
-            return .reject(RequestRejection(.requestLimit, usesRouteSettings: true))
+        if !self.requestSemaphore.tryAcquire() {
+            guard (self.halfClosedClients ?? context.worker.clients.capacity.halfClosedClients).evictOldest() else {
+                return .reject(RequestRejection(.requestLimit, usesRouteSettings: true))
+            }
+            self.requestSemaphore.forceAcquire()
         }
         context.state(AcquiredConcurrencySlots.self).maxRequestsSemaphores.append(self.requestSemaphore)
         return .next

@@ -98,9 +98,7 @@ struct ResponseBodyStream {
         let exchange = self.exchange
         exchange.connection.flush()
         exchange.setDeadline(now: self.worker.now)
-        guard exchange.isClientWritable else { return }
-        exchange.upstream?.resumeReading()
-        exchange.extras?.bodySource?.sendMore(to: self)
+        if exchange.isClientWritable { exchange.resumeResponse() }
     }
 
     /// Ends the exchange after the body's last byte.

@@ -56,7 +56,7 @@ final class SuspendedRequest: @unchecked Sendable {
         let exchange = self.exchange
         let (connection, now) = (exchange.connection, exchange.worker.now)
         exchange.extras?.suspensionReason = nil
-        exchange.worker.requestBufferUsage.bufferedBytes -= self.bufferedBytes
+        exchange.updateRequestBufferCharge()
         // Reset the event loop's CPU budget for route matching, since other requests used it while this one was suspended.
         exchange.worker.routeMatchBudget.reset()
         let destination = self.head.withUnsafeReadableBytes { raw in
@@ -72,8 +72,10 @@ final class SuspendedRequest: @unchecked Sendable {
         }
         if let dryRun = exchange.dryRun { return dryRun.recordDestination(of: exchange, destination) }
         exchange.start(destination, now: now)
-        // Forward the body bytes that arrived while the request was suspended.
-        if connection.exchange === exchange, exchange.stateMachine.request == .receivingBody {
+        // Process the body bytes or the half-close that arrived while the request was suspended.
+        if connection.exchange === exchange,
+            exchange.stateMachine.request == .receivingBody || connection.input.isHalfClosed
+        {
             connection.resumeProcessingInput()
         }
     }

@@ -39,7 +39,7 @@ enum RequestBuffering {
         let extras = exchange.ensureExtras()
         // Scan the body again from the start, since the load balancing hash key may need more of it than routing
         // inspected.
-        if hashesBody { RequestBodyBasedRouting.releaseBodyMemory(extras, of: exchange.worker) }
+        if hashesBody { extras.bufferedBodyBytes = 0 }
         // A body that was inspected to find the route is buffered already.
         guard extras.bufferedBodyBytes == 0 else { return false }
         extras.suspensionReason = .body(exchange.requestBodyReader)
@@ -67,7 +67,7 @@ enum RequestBuffering {
         }
         let count = before - rest.readableBytes
         extras.bufferedBodyBytes += count
-        worker.requestBufferUsage.bufferedBytes += count
+        exchange.updateRequestBufferCharge()
         if result == .failed {
             exchange.respond(.malformedBody, now: now)
             return false
@@ -80,10 +80,8 @@ enum RequestBuffering {
             result == .complete
             || (!pool.settings.buffersRequests
                 && body.payloadBytes >= BodyHashKeyExtractor.maxBodyBytesToSearch(extras))
-        guard
-            hasEnough || extras.bufferedBodyBytes > self.maxBufferedBodyBytes
-                || !worker.requestBufferUsage.hasCapacityForOptionalBuffering
-        else {
+        let wantsMore: Bool = !hasEnough && extras.bufferedBodyBytes <= self.maxBufferedBodyBytes
+        if wantsMore, exchange.mayBuffer(bodyBytes: extras.bufferedBodyBytes) {
             extras.suspensionReason = .body(body)
             guard SlowClientGuard.meetsMinimumUploadRate(exchange, receivedBytes: body.payloadBytes, now: now) else {
                 exchange.respond(.bodyTimeout, now: now)
@@ -92,6 +90,7 @@ enum RequestBuffering {
             exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyReadTimeout)
             return false
         }
+        if wantsMore { worker.unloggedFailures.add(.requestBuffersFull(pool: pool.settings.name)) }
         BodyHashKeyExtractor.setHashKeyFromBody(exchange, extras)
         exchange.dispatch(to: pool, now: now)
         return true
@@ -112,7 +111,6 @@ enum RequestBuffering {
             !self.hasTrailers(whole.readableBytesView.dropLast(rest.readableBytes))
         else { return }
         let length = payload.readableBytes
-        let heldBefore = extras.bufferedBytes
         extras.bufferedBodyBytes = length
         if let head = exchange.requestHead.take() {
             let changed = Self.headWithContentLength(head, length: length)
@@ -122,7 +120,6 @@ enum RequestBuffering {
             }
             exchange.worker.buffers.recycle(head)
         }
-        exchange.worker.requestBufferUsage.bufferedBytes += extras.bufferedBytes - heldBefore
         payload.writeBuffer(&rest)
         exchange.connection.input.unprocessedBytes = payload.readableBytes > 0 ? payload : nil
         exchange.requestBodyReader = BodyReader(RequestFraming.length(UInt64(length)))

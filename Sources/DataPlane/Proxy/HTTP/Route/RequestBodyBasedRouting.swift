@@ -15,7 +15,7 @@ enum RequestBodyBasedRouting {
         )
         inspector.handlesExpectContinue = parser.request.expectsContinue
         exchange.ensureExtras().suspensionReason = .route(inspector)
-        exchange.worker.requestBufferUsage.bufferedBytes += inspector.bufferedBytes
+        exchange.updateRequestBufferCharge()
         return .suspended
     }
 
@@ -30,7 +30,9 @@ enum RequestBodyBasedRouting {
         let worker = exchange.worker
         switch progress {
         case .needsMore:
-            if !worker.requestBufferUsage.isBelowLimit { exchange.respond(.resourcesExhausted, now: worker.now) }
+            if !exchange.mayBuffer(bodyBytes: inspector.scannedBytes) {
+                exchange.respond(.resourcesExhausted, now: worker.now)
+            }
             return false
         case .failed:
             exchange.respond(.malformedBody, now: worker.now)
@@ -46,18 +48,10 @@ enum RequestBodyBasedRouting {
         RoutingBodyInspector, RoutingBodyInspector.Progress
     )? {
         guard let extras = exchange.extras, var inspector = extras.takeBodyInspector() else { return nil }
-        let before = inspector.bufferedBytes
         let progress = inspector.scan(input: receivedBytes)
-        exchange.worker.requestBufferUsage.bufferedBytes += inspector.bufferedBytes - before
         extras.suspensionReason = .route(inspector)
+        exchange.updateRequestBufferCharge()
         return (inspector, progress)
-    }
-
-    /// Stops counting a request body that was buffered for routing against the memory limit, once it has been
-    /// forwarded.
-    static func releaseBodyMemory(_ exchangeState: ExchangeExtras, of worker: Worker) {
-        worker.requestBufferUsage.bufferedBytes -= exchangeState.bufferedBodyBytes
-        exchangeState.bufferedBodyBytes = 0
     }
 
     /// Routes a request that was waiting for its body.
@@ -68,10 +62,9 @@ enum RequestBodyBasedRouting {
     {
         // The scanned body bytes stay in the client connection's input buffer until they are forwarded, so they still
         // count as buffered.
-        let waiting = inspector.scannedBytes
         exchange.extras?.suspensionReason = nil
-        exchange.extras?.bufferedBodyBytes = waiting
-        exchange.worker.requestBufferUsage.bufferedBytes -= inspector.bufferedBytes - waiting
+        exchange.extras?.bufferedBodyBytes = inspector.scannedBytes
+        exchange.updateRequestBufferCharge()
         let limits: HeadLimits = exchange.snapshot.settings.limitsAndTimeouts.headLimits
         return inspector.head.withUnsafeReadableBytes { raw -> RequestDestination? in
             guard case .complete = exchange.parser.parseRequest(raw, limits: limits) else { return nil }
@@ -95,6 +88,10 @@ enum RequestBodyBasedRouting {
         guard let destination = self.destination(of: exchange, using: inspector, isBodyComplete: isBodyComplete) else {
             exchange.respond(.internalError, now: now)
             return
+        }
+        if case .pool = destination, !exchange.mayBuffer(bodyBytes: inspector.scannedBytes) {
+            exchange.discardBodyIfComplete()
+            return exchange.respond(.resourcesExhausted, now: now)
         }
         if exchange.pool == nil, exchange.routeSettings == nil { exchange.discardBodyIfComplete() }
         exchange.start(destination, now: now)

@@ -31,7 +31,7 @@ enum RequestBodyForwarder {
         }
         exchange.attempt?.needsFlush = true
         if let extras = exchange.extras, extras.bufferedBodyBytes > 0 {
-            RequestBodyBasedRouting.releaseBodyMemory(extras, of: exchange.worker)
+            (extras.unsentBodyBytes, extras.bufferedBodyBytes) = (extras.bufferedBodyBytes, 0)
         }
         if bytes.readableBytes > 0 { connection.input.unprocessedBytes = bytes }
         let length = exchange.requestBodyReader.payloadBytes

@@ -1,0 +1,104 @@
+import Backends
+import Base
+import Logging
+import NIOCore
+import Synchronization
+
+/// Keeps stalled transfers from taking the node past its memory limit, by ending the slowest.
+///
+/// Back-pressure bounds each transfer, but a few HTTP/2 connections can stall thousands within a second, too fast for
+/// ``OverloadMonitor``. So after a stall, memory is measured more often the closer it is to the limit.
+final class MemoryGuard: Sendable {
+    /// The fraction of the limit at which transfers are ended, which is before the node rejects connections.
+    private static let threshold: Double = 0.85
+    /// The fastest growth to expect from one event loop, in bytes per millisecond.
+    private static let maxGrowthRate: Int = 2 << 20
+    private static let minDelayMilliseconds: Int = 5
+    /// How long memory is watched after the last stall.
+    private static let watchMilliseconds: Int = 1_000
+
+    private struct State {
+        /// The memory use that stalled transfers were last found not to explain.
+        var unexplainedUsage: Double = 0
+        var throttle: LogThrottle<String> = LogThrottle()
+    }
+
+    private let limit: Atomic<Int> = Atomic(.max)
+    private let hasNewStall: Atomic<Bool> = Atomic(false)
+    private let isWatching: Atomic<Bool> = Atomic(false)
+    private let state: Mutex<State> = Mutex(State())
+    private let residentBytes: @Sendable () -> Int
+    private let logger: Logger
+
+    init(logger: Logger, residentBytes: @escaping @Sendable () -> Int = { ProcessLimits.residentMemoryBytes ?? 0 }) {
+        (self.logger, self.residentBytes) = (logger, residentBytes)
+    }
+
+    func setLimit(_ bytes: Int) { self.limit.store(bytes, ordering: .relaxed) }
+
+    /// Reports a stall, and starts watching on the worker's event loop unless another does so; callable from any thread.
+    func watch(from worker: Worker) {
+        if !self.hasNewStall.load(ordering: .relaxed) { self.hasNewStall.store(true, ordering: .relaxed) }
+        self.checkOnce(from: worker)
+    }
+
+    /// Measures memory unless it is being watched already; callable from any thread.
+    func checkOnce(from worker: Worker) {
+        guard !self.isWatching.load(ordering: .relaxed), !self.isWatching.exchange(true, ordering: .relaxed) else {
+            return
+        }
+        worker.eventLoop.execute { self.check(on: worker, quietMilliseconds: Self.watchMilliseconds) }
+    }
+
+    private func check(on worker: Worker, quietMilliseconds: Int) {
+        let quiet: Int = self.hasNewStall.exchange(false, ordering: .relaxed) ? 0 : quietMilliseconds
+        guard quiet <= Self.watchMilliseconds, !worker.isStopped else {
+            return self.isWatching.store(false, ordering: .relaxed)
+        }
+        let limit: Int = self.limit.load(ordering: .relaxed)
+        let usage: Double = Double(self.residentBytes()) / Double(limit)
+        let headroom: Int = Int((Self.threshold - usage) * Double(limit))
+        let delay: Int = min(
+            Self.watchMilliseconds,
+            max(Self.minDelayMilliseconds, headroom / Self.maxGrowthRate / worker.loopCount)
+        )
+        self.relieveIfNeeded(usage: usage, limit: limit, on: worker).whenComplete { _ in
+            worker.eventLoop.scheduleTask(in: .milliseconds(Int64(delay))) {
+                self.check(on: worker, quietMilliseconds: quiet + delay)
+            }
+        }
+    }
+
+    /// Returns free memory to the OS, and ends transfers on all event loops if that is not enough.
+    private func relieveIfNeeded(usage: Double, limit: Int, on worker: Worker) -> EventLoopFuture<Void> {
+        let loop: any EventLoop = worker.eventLoop
+        let hasGrown: Bool = self.state.withLock { state in
+            if usage < AdaptiveConnectionLimit.memoryLowWatermark { state.unexplainedUsage = 0 }
+            return usage >= state.unexplainedUsage + AdaptiveConnectionLimit.minMemoryUsageGrowth
+        }
+        guard usage >= Self.threshold, hasGrown else { return loop.makeSucceededVoidFuture() }
+        HeapTrimmer.trim()
+        guard Double(self.residentBytes()) >= AdaptiveConnectionLimit.memoryLowWatermark * Double(limit) else {
+            return loop.makeSucceededVoidFuture()
+        }
+        let lists: [EventLoopFuture<[StalledTransfer]>] = worker.allWorkers.map { other in
+            other.eventLoop.submit { StalledTransfer.all(on: other) }
+        }
+        return EventLoopFuture.whenAllSucceed(lists, on: loop).flatMap { lists in
+            let victims: [StalledTransfer] = StalledTransfer.victims(among: Array(lists.joined()), memoryLimit: limit)
+            self.record(victims, usage: usage)
+            return EventLoopFuture.andAllComplete(victims.map { $0.end() }, on: loop)
+        }
+    }
+
+    private func record(_ victims: [StalledTransfer], usage: Double) {
+        guard let first = victims.first else { return self.state.withLock { $0.unexplainedUsage = usage } }
+        guard self.state.withLock({ $0.throttle.allow("memory", at: PoolSupervisor.now) }) else { return }
+        var fields: Logger.Metadata = [
+            "client": "\(first.clientAddress)", "count": "\(victims.count)",
+            "remedy": "add memory, or set client_limit",
+        ]
+        fields["pool"] = first.pool.map { .string($0) }
+        self.logger.error("memory limit nearly reached; ending the slowest transfers", metadata: fields)
+    }
+}

@@ -1,0 +1,70 @@
+import Backends
+import Encoders
+import Logging
+import NIOConcurrencyHelpers
+import TestTraits
+import Testing
+
+@testable import EventLoops
+@testable import Proxy
+
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct NodeBudgetTests {
+    /// Uploads a chunked body to a backend that does not read, and returns that backend.
+    private func upload(_ kibibytes: Int, to host: String, _ sites: TwoSites) throws -> FakeConnection {
+        let client = try sites.request(host, method: "POST", rest: "Transfer-Encoding: chunked\r\n\r\n")
+        sites.send(
+            "\(String(kibibytes << 10, radix: 16))\r\n" + TwoSites.body(kibibytes: kibibytes),
+            "\r\n0\r\n\r\n",
+            from: client
+        )
+        sites.harness.connector.pendingConnects.first?.wire.pause()
+        return try #require(try sites.harness.accept())
+    }
+
+    @Test func uploads_leave_room_for_small_bodies_and_other_pools() throws {
+        try TwoSites.run(pools: ", request_buffering: true") { sites, harness in
+            harness.worker.requestBufferUsage.setLimit(1 << 20)
+            let backends = try [(700, "a"), (100, "a"), (10, "a"), (100, "b")].map {
+                try self.upload($0, to: $1, sites)
+            }
+            for backend in backends { backend.resume() }
+            harness.settle()
+            #expect(backends.map { $0.text.prefix(500).contains("Content-Length") } == [true, false, true, true])
+            #expect(harness.worker.unloggedFailures.entries[.requestBuffersFull(pool: "a")]?.count == 1)
+            #expect(harness.worker.requestBufferUsage.bufferedBytes == 0)
+        }
+    }
+
+    @Test func one_pool_leaves_encoder_memory_for_others() throws {
+        try TwoSites.run { _, harness in
+            let scheduler = CompressionScheduler(eventLoop: harness.loop)
+            let kind = CompressionScheduler.EncoderKind(coding: .gzip, level: 4, isLowMemory: false)
+            let counts = ["a", "b"].map { pool in
+                (0..<10_000).count { _ in scheduler.reserveEncoderMemory(kind, pool: pool) }
+            }
+            #expect(counts[0] < 10_000 && counts[1] > counts[0] / 5)
+            scheduler.releaseEncoderMemory(kind, pool: "b")
+            #expect(scheduler.reserveEncoderMemory(kind, pool: "b"))
+        }
+    }
+
+    @Test(arguments: [
+        (usage: 84, limit: 1, ended: 0), (usage: 86, limit: 1, ended: 2), (usage: 99, limit: 100, ended: 0),
+    ])
+    func near_the_memory_limit_the_largest_pool_loses_stalled_transfers(usage: Int, limit: Int, ended: Int) throws {
+        try TwoSites.run { sites, harness in
+            let percent = NIOLockedValueBox(50)
+            let memoryGuard = MemoryGuard(logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }) {
+                percent.withLockedValue { ($0 * (limit << 20)) / 100 }
+            }
+            memoryGuard.setLimit(limit << 20)
+            for worker in harness.server.workers { worker.memoryGuard = memoryGuard }
+            let response = "\r\n" + TwoSites.body(kibibytes: 100)
+            let other = try sites.stalledDownload(response, host: "b").client
+            let heavy = try (0..<6).map { _ in try sites.stalledDownload(response, worker: 1).client }
+            percent.withLockedValue { $0 = usage }
+            harness.advanceTime(.milliseconds(limit == 1 ? 5 : 100))
+            #expect(heavy.count { $0.isClosed } == ended && !other.isClosed)
+        }
+    }
+}
