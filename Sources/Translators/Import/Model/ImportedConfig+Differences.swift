@@ -82,6 +82,11 @@ extension ImportedConfig {
         if listeners.contains(where: { $0.kind == .http && $0.routes.contains(where: \.isProxied) }) {
             comments.append("Backend connections are reused and shared among clients, unless a pool has keepalive: 0.")
         }
+        if pools.contains(where: { $0.settings["response_buffering"] != nil }) {
+            comments.append(
+                "response_buffering holds up to 16 MiB of a response, in memory; with more, a slow client keeps its backend busy."
+            )
+        }
         if routes.count(where: { $0["rate_limit"] != nil || $0["client_limit"] != nil }) > 1 {
             comments.append(
                 "Each route counts its rate_limit and client_limit separately, even if the source shared a counter."

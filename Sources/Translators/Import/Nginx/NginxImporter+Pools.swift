@@ -154,17 +154,29 @@ extension NginxImporter {
 
     /// The name of the pool for a `proxy_pass` target: the upstream of that name, or a new pool.
     ///
-    /// Nil if the target has no address. Callers that pass different values of `variant` get separate pools.
-    func findOrCreatePool(for target: NginxProxyPassTarget, in scope: NginxScope, variant: String = "") -> String? {
+    /// Nil if the target has no address. Stream servers pass a `streamVariant`, and get a pool for each value.
+    func findOrCreatePool(for target: NginxProxyPassTarget, in scope: NginxScope, streamVariant: String? = nil)
+        -> String?
+    {
         let kind = (target.usesTLS ? "s" : "") + (target.isGRPC ? "c" : "")
         let source: Setting? = sourceAddress(scope.lastDirective(target.isGRPC ? "grpc_bind" : "proxy_bind"), in: scope)
         let tls: Setting? = target.usesTLS ? .mapping(backendTLSSettings(in: scope, target: target)) : nil
-        let key: String = ([kind, variant, source?.text ?? ""] + (tls?.allStrings ?? [])).joined(separator: "|")
+        let key: String = ([kind, streamVariant ?? "", source?.text ?? ""] + (tls?.allStrings ?? [])).joined(
+            separator: "|"
+        )
         let upstream = poolNamesByUpstream[target.authority]
         if let name = poolNamesByTarget[target.authority]?[key] {
             reportConflicts(inPool: upstream ?? name, with: scope)
             let index: Int = importedConfig.findOrAddPool(named: name)
             readHealthCheck(in: scope, &importedConfig.pools[index])
+            if streamVariant == nil {
+                let settings: Settings = addingHTTPDefaults(
+                    to: importedConfig.pools[index].settings,
+                    for: target,
+                    in: scope
+                )
+                importedConfig.pools[index].settings = settings
+            }
             return name
         }
         let isTaken: Bool = poolNamesByTarget[target.authority] != nil
@@ -176,10 +188,8 @@ extension NginxImporter {
         }
         if upstream == nil { pool.settings["backends"] = [.text(target.address)] }
         pool.settings.addMissingEntries(from: directlyMappedSettings(for: .pool, in: scope))
-        importedConfig.addSourceProxyDefaults(
-            ["timeouts.connect": "60s", "request_buffering": "true"],
-            to: &pool.settings
-        )
+        importedConfig.addSourceProxyDefaults(["timeouts.connect": "60s"], to: &pool.settings)
+        if streamVariant == nil { pool.settings = addingHTTPDefaults(to: pool.settings, for: target, in: scope) }
         if mayHaveMultipleBackends(pool), pool.settings["passive_health"]?.text == nil {
             let wait: Setting = "10s"
             importedConfig.addSourceProxyDefaults(
@@ -202,6 +212,22 @@ extension NginxImporter {
         poolNamesByTarget[target.authority, default: [:]][key] = pool.name
         reportConflicts(inPool: upstream ?? pool.name, with: scope)
         return pool.name
+    }
+
+    /// Adds nginx's handling of slow and departed clients, unless a directive has changed it.
+    private func addingHTTPDefaults(to settings: Settings, for target: NginxProxyPassTarget, in scope: NginxScope)
+        -> Settings
+    {
+        var settings: Settings = settings
+        importedConfig.addSourceProxyDefaults(["abort_on_close": "true"], to: &settings)
+        // nginx streams gRPC in both directions.
+        guard !target.isGRPC else { return settings }
+        importedConfig.addSourceProxyDefaults(["request_buffering": "true"], to: &settings)
+        // Apus delays no data, so a location with `proxy_buffering off` can share a pool that buffers.
+        if scope.isOn("proxy_buffering", default: true) {
+            importedConfig.addSourceProxyDefaults(["response_buffering": "true"], to: &settings)
+        }
+        return settings
     }
 
     /// Reports the pool-wide directives that differ between a block and the first block that used the pool.

@@ -65,7 +65,11 @@ extension NginxImporter {
                 var target = NginxProxyPassTarget("tcp://" + possible.text, isGRPC: false)
                 target?.usesTLS = scope.isOn("proxy_ssl")
                 guard !possible.when.hasUnknownCondition, let target,
-                    let pool = findOrCreatePool(for: target, in: scope, variant: "\(sendsProxyHeader) \(mayRetry)")
+                    let pool = findOrCreatePool(
+                        for: target,
+                        in: scope,
+                        streamVariant: "\(sendsProxyHeader) \(mayRetry)"
+                    )
                 else {
                     diagnostics.add(
                         .notImported,
@@ -99,7 +103,10 @@ extension NginxImporter {
 extension ImportedConfig.Pool {
     /// Replaces the HTTP-only settings with those of a stream server.
     fileprivate mutating func applyStreamSettings(of scope: NginxScope, kind: ImportedConfig.ListenerProtocol) {
-        for key in ["request_buffering", "abort_on_close", "health_check.path", "health_check.expected_statuses"] {
+        for key in [
+            "request_buffering", "response_buffering", "abort_on_close", "health_check.path",
+            "health_check.expected_statuses",
+        ] {
             settings[key] = nil
         }
         if scope.isOn("health_check") { settings["health_check.type"] = .text(kind.rawValue) }

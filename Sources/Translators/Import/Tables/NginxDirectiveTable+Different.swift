@@ -26,9 +26,6 @@ extension NginxDirectiveTable {
             then: .unneeded("0 means no limit"),
             else: .notImported(bandwidthAdvice)
         ),
-        "proxy_buffering": ruleUnlessDirectiveIsOff(
-            .changed("Apus streams responses, so a slow client keeps its backend busy")
-        ),
         "ssl_session_tickets": ruleIfDirectiveIsOff(.changed("Apus issues session tickets")),
         "http2_max_concurrent_streams": .changed("Apus applies its own limit on streams per connection"),
         "limit_rate_after": .notImported(bandwidthAdvice),

@@ -10,7 +10,7 @@ extension NginxDirectiveTable {
     private static let tlsDefaultsReason = "Apus follows Mozilla's TLS recommendations, with session resumption"
     private static let fileServingReason = "only tunes static file serving"
     private static let obsoleteBrowserReason = "only affects obsolete browsers"
-    private static let bufferingReason = "Apus streams responses and never buffers them to disk"
+    private static let bufferingReason = "Apus sizes its response buffers itself and keeps them in memory"
 
     static let unneededDirectiveRules: [String: DirectiveImportRule] = Dictionary(
         uniqueKeysWithValues: unneededDirectivesByReason.flatMap { reason, names in

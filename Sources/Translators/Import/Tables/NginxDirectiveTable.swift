@@ -38,7 +38,7 @@ enum NginxDirectiveTable {
     /// Directives that have dedicated import code.
     private static let handledDirectives = [
         "http", "server", "location", "upstream", "events", "stream", "if", "map", "geo", "set", "split_clients",
-        "include",
+        "include", "proxy_buffering",
         "return", "rewrite", "break", "listen", "server_name", "root", "alias", "index", "try_files", "default_type",
         "types", "internal", "gzip_static", "zstd_static", "etag", "satisfy", "allow", "deny", "limit_except", "match",
         // Directives that produce a location's response.
