@@ -1,3 +1,4 @@
+import Base
 import TestTraits
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// Each test runs with one event loop, and with a different loop for each request.
+/// Requests go to the event loops in turn.
 @Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct QueuePriorityTests {
     /// A node with one backend, whose requests are named by their paths, such as `high/1`.
     private final class Site {
@@ -43,14 +44,23 @@ import Testing
             }
         }
 
+        func disconnect(_ name: String) {
+            clients.first { $0.name == name }?.wire.close()
+            harness.settle()
+        }
+
+        /// Responds to the request that got its slot first, and returns its name.
+        func serveOne() throws -> String? {
+            guard let backend = try harness.accept() else { return nil }
+            backend.send("HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
+            harness.settle()
+            return String(backend.text.dropFirst(5).prefix { $0 != " " })
+        }
+
         /// Responds to all requests, and returns their names in the order in which they reached the backend.
         func serve() throws -> [String] {
             var names: [String] = []
-            while let backend = try harness.accept() {
-                names.append(String(backend.text.dropFirst(5).prefix { $0 != " " }))
-                backend.send("HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
-                harness.settle()
-            }
+            while let name = try serveOne() { names.append(name) }
             #expect(harness.pool.shared.queuedRequestCount == 0 && harness.inFlight == [0])
             return names
         }
@@ -79,6 +89,33 @@ import Testing
         try site.send("normal/2", "high/2", "high/3")
         #expect(site.rejected == ["low/1", "normal/1", "low/2", "normal/2", "high/3"])
         #expect(try site.serve() == ["running", "high/1", "high/2"])
+    }
+
+    @Test(arguments: [1, 3, 64]) func random_arrivals_and_departures_keep_the_order_and_the_limit(loops: Int) throws {
+        let site = try Site(loops: loops, queue: "limit: 5")
+        defer { site.harness.end() }
+        let levels = ["high", "normal", "low"]
+        var random = FastRandomGenerator(seed: UInt64(loops))
+        // The running request, followed by the queue.
+        var open: [(level: Int, name: String)] = []
+        for number in 0..<300 {
+            switch random.nextIntBelow(8) {
+            case 0 where open.count > 1: site.disconnect(open.remove(at: 1 + random.nextIntBelow(open.count - 1)).name)
+            case 0...2:
+                let expected = open.isEmpty ? nil : open.removeFirst().name
+                try #require(try site.serveOne() == expected)
+            default:
+                let level = random.nextIntBelow(3)
+                let name = "\(levels[level])/\(number)"
+                open.insert((level, name), at: open.dropFirst().firstIndex { $0.level > level } ?? open.count)
+                try site.send(name)
+                let rejected = Set(site.rejected)
+                let lost = open.filter { rejected.contains($0.name) }.map(\.level)
+                try #require(lost == open.dropFirst(6).map(\.level))
+                open.removeAll { rejected.contains($0.name) }
+            }
+        }
+        #expect(try site.serve() == open.map(\.name))
     }
 
     @Test(arguments: [1, 8]) func a_reload_with_a_shorter_queue_keeps_the_highest_priority(loops: Int) throws {

@@ -592,7 +592,11 @@ struct PoolAdmission {
             if waiter.retryBackendPick() { hasDispatched = true }
         }
         var candidate = self.state.queue.first
-        while let waiter = candidate, !self.shared.isOutranked(waiter.priority) {
+        while let waiter = candidate {
+            guard !self.shared.isOutranked(waiter.priority) else {
+                // If this loop's first waiter was outranked from the start, the other loop has had its turn already.
+                return (hasDispatched, hasDispatched || waiter !== self.state.queue.first)
+            }
             self.state.dispatchedArrivalTime = waiter.arrivalTime
             if waiter.retryBackendPick() {
                 (candidate, hasDispatched) = (self.state.queue.first, true)
