@@ -128,6 +128,30 @@ import Testing
         )
     }
 
+    @Test func a_remembered_cookie_follows_expiry_keys_and_backends() throws {
+        let table = try Self.table()
+        let cookie = try self.cookie(table, 1)
+        let verified = try #require(try self.read(table, cookie).verifiedCookie)
+        func again(_ table: StickyCookieTable, _ cookie: String, after seconds: UInt32 = 0) throws -> StickySession {
+            try #require(
+                Sample.withRequest(headers: ["Cookie: \(cookie)"]) {
+                    table.readSession($0, $1, now: Self.now + seconds, verified: verified)
+                }
+            )
+        }
+        let same = try again(table, cookie)
+        #expect(same.verifiedCookie === verified && same.backendIndex == 1 && !same.needsRenewal)
+        #expect(try again(table, cookie, after: 1_800).needsRenewal)
+        #expect(try again(table, cookie, after: 3_601).routingResult == .invalid)
+        #expect(try again(table, self.cookie(table, 2)).backendIndex == 2)
+        #expect(try again(table, "\(cookie.dropLast(8))AAAAAAAA").routingResult == .invalid)
+        #expect(try again(table, "x=1").routingResult == .new)
+        #expect(try again(Self.table(pool: "web"), cookie).routingResult == .invalid)
+        #expect(try again(Self.table(previous: table, keys: 9), cookie).routingResult == .invalid)
+        #expect(try again(Self.table(previous: table, keys: 9, 1), cookie).needsRenewal)
+        #expect(try again(Self.table(backends: ["a"], previous: table), cookie).routingResult == .removed)
+    }
+
     @Test func a_request_without_the_cookie_is_new() throws {
         let session = try self.read(try Self.table(), "x=1")
         #expect(session.backendIndex == nil && session.routingResult == .new && !session.hasCookie)

@@ -4,7 +4,7 @@ import Cryptography
 ///
 /// The key is derived from a shared secret, the pool name and the cookie name (HKDF-SHA256, RFC 5869), so a cookie is
 /// invalid under any other pool or name. Uses no clock or random source.
-struct StickyCookieSigner: Sendable {
+final class StickyCookieSigner: Sendable {
     /// A tag that stands for a backend in cookies: 12 bytes of a keyed hash of its name.
     struct BackendTag: Hashable, Sendable {
         let bytes: [UInt8]

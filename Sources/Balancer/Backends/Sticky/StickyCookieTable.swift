@@ -129,12 +129,20 @@ package final class StickyCookieTable: Sendable {
 
     /// Reads the session from a request's cookies.
     ///
-    /// `now` is in Unix seconds.
-    package func readSession(_ parser: HeadParser, _ bytes: UnsafeRawBufferPointer, now: UInt32) -> StickySession {
+    /// `now` is in Unix seconds. `verified` is the ``StickySession/verifiedCookie`` of the connection's last request.
+    package func readSession(
+        _ parser: HeadParser,
+        _ bytes: UnsafeRawBufferPointer,
+        now: UInt32,
+        verified: VerifiedStickyCookie? = nil
+    ) -> StickySession {
         var session = StickySession()
+        session.verifiedCookie = verified
         var candidates = 0
-        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .cookie {
-            var pairs = CookiePairs(parser.header(index).value.slice(of: bytes))
+        for index in 0..<parser.headerCount {
+            let header: HeaderField = parser.header(index)
+            guard case .cookie = header.knownHeader else { continue }
+            var pairs = CookiePairs(header.value.slice(of: bytes))
             while let pair = pairs.next() {
                 guard self.cookieName.withUnsafeBytes({ pair.hasName($0) }) else { continue }
                 session.hasCookie = true
@@ -165,30 +173,28 @@ package final class StickyCookieTable: Sendable {
 
     private func readProxyCookie(_ value: UnsafeRawBufferPointer, now: UInt32, into session: inout StickySession) {
         if session.routingResult == .new { session.routingResult = .invalid }
-        guard value.count == StickyCookieSigner.encodedLength, let sealed = Base64.decode(value, as: .url) else {
-            return
+        if session.verifiedCookie?.matches(value, signers: self.signingKeys) != true {
+            session.verifiedCookie = VerifiedStickyCookie(value, signers: self.signingKeys)
         }
-        for (index, key) in self.signingKeys.enumerated() {
-            guard let content = key.verify(sealed) else { continue }
-            // Clamp the cookie's age to zero, since the node that issued it may have a clock that runs ahead.
-            let age = now > content.issuedAt ? now - content.issuedAt : 0
-            session.issuedAt = content.issuedAt
-            if let lifetime = self.cookieLifetimeSeconds {
-                guard age <= lifetime else { return }
-                session.needsRenewal = age >= lifetime / 2
-            }
-            if index > 0 { session.needsRenewal = true }
-            self.resolveBackend(content.backendTag, into: &session, signingKeyIndices: index...index)
-            let mayBeNewBackend =
-                self.isClustered && age < Self.newBackendPropagationSeconds
-                && !self.removedBackendTags.contains(content.backendTag)
-            if session.routingResult == .removed, mayBeNewBackend {
-                session.mayNameBackendNotYetKnown = true
-                // Derive the hash key from the sticky cookie, so that all nodes that do not know the cookie's backend
-                // yet pick the same fallback backend.
-                session.fallbackHashKey = content.backendTag.bytes.withUnsafeBytes { XXH64.hash($0) }
-            }
-            return
+        guard let cookie = session.verifiedCookie else { return }
+        let (index, content) = (cookie.keyIndex, cookie.payload)
+        // Clamp the cookie's age to zero, since the node that issued it may have a clock that runs ahead.
+        let age = now > content.issuedAt ? now - content.issuedAt : 0
+        session.issuedAt = content.issuedAt
+        if let lifetime = self.cookieLifetimeSeconds {
+            guard age <= lifetime else { return }
+            session.needsRenewal = age >= lifetime / 2
+        }
+        if index > 0 { session.needsRenewal = true }
+        self.resolveBackend(content.backendTag, into: &session, signingKeyIndices: index...index)
+        let mayBeNewBackend =
+            self.isClustered && age < Self.newBackendPropagationSeconds
+            && !self.removedBackendTags.contains(content.backendTag)
+        if session.routingResult == .removed, mayBeNewBackend {
+            session.mayNameBackendNotYetKnown = true
+            // Derive the hash key from the sticky cookie, so that all nodes that do not know the cookie's backend
+            // yet pick the same fallback backend.
+            session.fallbackHashKey = content.backendTag.bytes.withUnsafeBytes { XXH64.hash($0) }
         }
     }
 

@@ -43,6 +43,8 @@ package struct StickySession {
     package var perAddressBackendIndices: [Int] = []
     /// When Apus issued the cookie, in Unix seconds.
     var issuedAt: UInt32 = 0
+    /// The last cookie that was examined on the request's connection, if its signature is valid.
+    package var verifiedCookie: VerifiedStickyCookie?
     package var routingResult = Result.new
     /// The hash key that selects the same fallback backend on every node.
     ///

@@ -1,3 +1,4 @@
+import Backends
 import Certificates
 import EventLoops
 import HTTPWire
@@ -93,6 +94,8 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
     var proxiedClient: ProxiedClientInfo?
     /// The backend connections dedicated to this connection's clients.
     var dedicatedUpstreams = DedicatedUpstreams()
+    /// The last sticky cookie that was verified on an HTTP/1 connection.
+    var stickyCookie: VerifiedStickyCookie?
 
     var closeState = CloseState.notClosing
     /// The reader that discards client input during a lingering close, or nil before the last response.

@@ -1,3 +1,4 @@
+import Backends
 import HTTPWire
 
 /// An HTTP/2 or HTTP/3 client connection.
@@ -32,6 +33,8 @@ final class MultiplexedClientInfo {
     private(set) var proxiedClient: ProxiedClientInfo?
     /// The backend connections dedicated to this connection's clients.
     var dedicatedUpstreams = DedicatedUpstreams()
+    /// The last sticky cookie that was verified on this connection.
+    var stickyCookie: VerifiedStickyCookie?
     var lifetime = ConnectionLifetime()
 
     init(

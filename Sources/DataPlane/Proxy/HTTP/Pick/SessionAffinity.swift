@@ -21,8 +21,24 @@ final class SessionAffinity {
     private let cookieDomain: [UInt8]
 
     /// Looks up the sticky session named by the cookies of the just-parsed request.
-    init(of request: RequestView, in table: StickyCookieTable, of pool: PerLoopPoolState, countsSession: Bool) {
-        var cookies = table.readSession(request.parser, request.headBytes, now: WallClock.unixSeconds)
+    init(
+        of request: RequestView,
+        on connection: ClientConnection,
+        in table: StickyCookieTable,
+        of pool: PerLoopPoolState,
+        countsSession: Bool
+    ) {
+        let parent: MultiplexedClientInfo? = connection.stream?.clientInfo
+        let verified: VerifiedStickyCookie? = parent?.stickyCookie ?? connection.stickyCookie
+        var cookies = table.readSession(
+            request.parser,
+            request.headBytes,
+            now: WallClock.unixSeconds,
+            verified: verified
+        )
+        if let cookie = cookies.verifiedCookie.take(), cookie !== verified {
+            if let parent { parent.stickyCookie = cookie } else { connection.stickyCookie = cookie }
+        }
         var index = cookies.backendIndex
         if !cookies.perAddressBackendIndices.isEmpty {
             let usable = cookies.perAddressBackendIndices.filter { pool.snapshot.isUsableByBackend[$0] }

@@ -43,6 +43,7 @@ enum UpstreamRequestBuilder {
         exchange.pickContext.stickySession = pool.backendList.stickyTable.map {
             SessionAffinity(
                 of: exchange.requestView(rawHead),
+                on: exchange.connection,
                 in: $0,
                 of: pool,
                 countsSession: exchange.dryRun == nil
