@@ -130,7 +130,8 @@ struct AccessLogTests {
         let lines = try await lines(.responding(response)) { node in
             for version in ["--http1.1", "--http2-prior-knowledge"] {
                 let curl = ["curl", "--silent", "--max-time", "20", version, "http://127.0.0.1:\(node.port)/"]
-                #expect(try ExternalProgram(command: curl).waitForExit().text.hasPrefix(body))
+                let text = try ExternalProgram(command: curl).waitForExit().text
+                #expect(text.hasPrefix(body))
             }
         }
         #expect(lines.map(\.status) == [status, status] && lines.first?.bytes_out == lines.last?.bytes_out)
