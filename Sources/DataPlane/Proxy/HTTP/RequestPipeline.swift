@@ -84,21 +84,23 @@ struct RequestPipeline {
     private func runFilters(_ chain: FilterChain?, startingAt firstIndex: Int = 0, then nextStep: NextStep)
         -> RequestDestination
     {
-        if let chain {
+        if let chain, firstIndex < chain.requestFilters.count {
+            // Building a view takes several hundred instructions, so the filters and the router share one.
+            var request: RequestView = self.request
             for index in firstIndex..<chain.requestFilters.count {
                 let (filter, context) = (chain.requestFilters[index], FilterContext(self.exchange))
                 let result =
-                    self.exchange.dryRun?.simulateFilter(filter, self.request, context)
-                    ?? filter.onRequest(self.request, context)
-                if case .next = result { continue }
-                return self.proceed(from: Position(chain: chain, index: index, nextStep: nextStep), with: result)
+                    self.exchange.dryRun?.simulateFilter(filter, request, context) ?? filter.onRequest(request, context)
+                guard case .next = result else {
+                    return self.proceed(from: Position(chain: chain, index: index, nextStep: nextStep), with: result)
+                }
+                // The identity headers are the only part of the view that a filter can replace.
+                if self.exchange.identity.headers != nil { request = self.request }
             }
+            if case .findRoute = nextStep { return self.findRoute(self.initialRoutingContext, for: request) }
         }
         switch nextStep {
-        case .findRoute:
-            return self.findRoute(
-                RoutingContext(body: self.exchange.requestBodyReader.isComplete ? .unusable : .unread)
-            )
+        case .findRoute: return self.findRoute(self.initialRoutingContext)
         case .forward(let index):
             self.exchange.usePool(self.snapshot.pool(at: index))
             return self.prepareRequest(for: .pool(ForwardingOptions()))
@@ -148,22 +150,28 @@ struct RequestPipeline {
 
     // MARK: Routing
 
+    private var initialRoutingContext: RoutingContext {
+        RoutingContext(body: self.exchange.requestBodyReader.isComplete ? .unusable : .unread)
+    }
+
     /// Matches the request to a route and returns its destination.
-    func findRoute(_ context: RoutingContext) -> RequestDestination {
+    func findRoute(_ context: RoutingContext) -> RequestDestination { self.findRoute(context, for: self.request) }
+
+    private func findRoute(_ context: RoutingContext, for request: RequestView) -> RequestDestination {
         let (exchange, budget) = (self.exchange, self.exchange.worker.routeMatchBudget)
         budget.reset(usedNanoseconds: context.routeMatchingCPUNanoseconds)
         switch RouteFinder.findRoute(
-            for: self.request,
+            for: request,
             body: context.body,
             using: self.snapshot.settings.router,
             budget: budget
         ) {
         case .route(let match):
-            exchange.dryRun?.record(match, for: self.request, body: context.body)
+            exchange.dryRun?.record(match, for: request, body: context.body)
             return self.destination(for: match)
         case .needsNormalization(let normalization):
             let context = RoutingContext(body: context.body, routeMatchingCPUNanoseconds: budget.usedNanoseconds)
-            return RequestHeadEdit(normalization, of: self.request)?.apply(to: self.rawHead, of: exchange) {
+            return RequestHeadEdit(normalization, of: request)?.apply(to: self.rawHead, of: exchange) {
                 RequestPipeline(exchange, $0).findRoute(context)
             } ?? self.rejectAmbiguousRoute()
         }
