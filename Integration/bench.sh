@@ -9,6 +9,8 @@
 #   Integration/bench.sh --balancing  compares the latency of Apus clusters and of independent HAProxies with one HAProxy, in
 #                                     three minutes; add --help for its workloads and options
 #   Integration/bench.sh --degraded   compares failures and latency with sick and overloaded backends, in three minutes
+#   Integration/bench.sh --instructions [CASE...]
+#                                     counts instructions per request beside APUS_OLD, and fails at 5 % more, or above --limit
 #
 #   --peers NAME,...    the proxies to compare with: haproxy, nginx, envoy; default: all three, or haproxy,nginx with --quick.
 #                       The name `earlier` selects the Apus binary in APUS_OLD
@@ -16,6 +18,7 @@
 #   --limit RATIO       fails when Apus took more than RATIO times the CPU time of another proxy
 #
 #   APUS                the program to measure; default: built from this repository
+#   APUS_OLD            an earlier build; default with --instructions: the previous release, built from this repository
 #   HAPROXY             the HAProxy to compare with; default: the one that is installed
 #   STREAM_MODULE       the stream (TCP and UDP) module of the first nginx in PATH; default: Debian's
 #   APUS_BENCH_OUTPUT   the directory for results (Markdown, JSON and plots), where results of other cases are kept; default: a
@@ -54,6 +57,9 @@ CASES=(
     "tls-resumed|connection|a TLS connection for each small GET, resumed sessions"
     "h2-get|request|small GETs over HTTP/2 with TLS"
     "h2-64k|request|GETs of 64 KiB over HTTP/2 with TLS"
+    "h2-chunks|request|32 KiB in chunks of 128 bytes over HTTP/2 with TLS"
+    "production|request|the production configuration"
+    "three-nodes|request|the production configuration, three nodes of each proxy"
     "h3-get|request|small GETs over HTTP/3, 8 at a time on 8 connections"
     "h3-single|request|small GETs over HTTP/3, one at a time on 32 connections"
     "h3-64k|request|GETs of 64 KiB over HTTP/3"
@@ -65,6 +71,7 @@ CASES=(
     "wan-lossless||transfers of 4 MiB at 100 ms round trip"
     "wan-lossy||transfers of 1 MiB at 100 ms round trip with 1 % loss"
     "tcp-stream|MiB|layer 4: streams"
+    "tcp-splice|MiB|layer 4: streams, HAProxy with splicing"
     "tcp-connection|connection|layer 4: a connection for each exchange"
     "udp|query|layer 4: DNS queries"
     "idle-memory|connection|memory of idle connections"
@@ -127,6 +134,9 @@ run_case() {
         tls-full | tls-resumed) compare_handshakes "${CASE#tls-}" ;;
         h2-get) compare_http2 /tiny ;;
         h2-64k) compare_http2 /64k ;;
+        h2-chunks) compare_small_chunks ;;
+        production) in_production compare production_load ;;
+        three-nodes) NODES=3 in_production compare production_load ;;
         h3-get) compare_http3 /tiny 8 8 ;;
         h3-single) compare_http3 /tiny 32 1 ;;
         h3-64k) compare_http3 /64k 8 2 ;;
@@ -138,6 +148,7 @@ run_case() {
         # Random loss spreads the times widely, so each round takes more samples.
         wan-lossy) compare_transfers 1 1 9 ;;
         tcp-stream) compare_streams http_load /1m ;;
+        tcp-splice) SPLICES=yes CONNECTIONS=4 compare_streams http_load /1m ;;
         tcp-connection) compare_streams http_load /tiny --header "Connection: close" ;;
         udp) compare_datagrams ;;
         idle-memory) measure_idle_memory ready "$IDLE_CONNECTIONS" ;;
@@ -198,12 +209,18 @@ if [[ ${1:-} == --degraded ]]; then compare_degraded "${@:2}"; fi
 RESULTS=${APUS_BENCH_OUTPUT:-$APUS_ROOT/.build-bench/$(date +%Y-%m-%d-%H%M%S)}
 if [[ ${1:-} == --balancing ]]; then compare_balancing "${@:2}"; fi
 
-QUICK='' SLICES='' LIMIT='' PEERS='' SELECTED=()
+# shellcheck source-path=SCRIPTDIR source=support/bench_instructions.sh
+source "$APUS_ROOT/Integration/support/bench_instructions.sh"
+# shellcheck source-path=SCRIPTDIR source=support/revisions.sh
+source "$APUS_ROOT/Integration/support/revisions.sh"
+
+COUNTS='' QUICK='' SLICES='' LIMIT='' PEERS='' SELECTED=()
 while (($# > 0)); do
     case $1 in
         --list) list_cases && exit ;;
         --balancing | --degraded) die "$1 must be the first argument" ;;
         --quick) QUICK=yes ;;
+        --instructions) COUNTS=yes ;;
         --slices) SLICES=yes ;;
         --peers)
             select_peers "${2:-}"
@@ -219,6 +236,15 @@ while (($# > 0)); do
     esac
     shift
 done
+if [[ -n $COUNTS ]]; then
+    require_packages binutils valgrind
+    build_revision "$PREVIOUS_RELEASE"
+    [[ -x $APUS_OLD ]] || die "APUS_OLD=$APUS_OLD is not executable"
+    PEERS=earlier LIMIT=${LIMIT:-1.05}
+    if ((${#SELECTED[@]} == 0)); then
+        for entry in "${COUNTED_CASES[@]}"; do select_cases "$entry"; done
+    fi
+fi
 if [[ -n $QUICK ]]; then
     ROUNDS=${ROUNDS:-5} PEERS=${PEERS:-haproxy nginx}
     if ((${#SELECTED[@]} == 0)); then select_cases small-get; fi
@@ -252,6 +278,8 @@ source "$SUPPORT/bench_content.sh"
 source "$SUPPORT/bench_layer4.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_rounds.sh
 source "$SUPPORT/bench_rounds.sh"
+# shellcheck source-path=SCRIPTDIR source=support/bench_production.sh
+source "$SUPPORT/bench_production.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_amounts.sh
 source "$SUPPORT/bench_amounts.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_cluster.sh
@@ -272,12 +300,14 @@ fi
 for entry in "${SELECTED[@]}"; do
     IFS='|' read -r CASE UNIT TITLE <<<"$entry"
     forget_case
-    run_case
+    if [[ -n $COUNTS ]]; then count_case; else run_case; fi
     python3 "$SUPPORT/bench_report.py" "$RESULTS"
 done
 cat "$RESULTS/results.md"
 log "results: $RESULTS"
-if [[ -n $LIMIT ]]; then
+if [[ -n $COUNTS ]]; then
+    ((${#REGRESSIONS[@]} == 0)) || die "Apus took more than $LIMIT times the instructions of $APUS_OLD: ${REGRESSIONS[*]}"
+elif [[ -n $LIMIT ]]; then
     jq --exit-status --argjson limit "$LIMIT" '[.cases[].ratios[].cpu_us.median] | all(. <= $limit)' \
         "$RESULTS/results.json" >/dev/null || die "Apus took more than $LIMIT times the CPU time of another proxy"
 fi

@@ -15,6 +15,15 @@ compare_compression() {
     COMPRESSES=yes PEERS=$(peers_among haproxy nginx earlier) compare http_load "$1" --header "Accept-Encoding: gzip"
 }
 
+compare_small_chunks() {
+    local backend BACKENDS=("127.0.0.1:$(free_port)")
+    start chunks "${ON_LOAD_CORE[@]}" python3 "$SUPPORT/chunked_backend.py" "${BACKENDS[0]#*:}"
+    backend=$STARTED
+    wait_until 10 serves "$backend" "${BACKENDS[0]}" || die "the backend does not start: $(tail -n 1 "$WORK/chunks.log")"
+    compare_http2 /rows
+    kill_group "$backend"
+}
+
 # Starts the backends, and makes the files that clients upload and download.
 prepare() {
     export APUS_BACKEND_KEEPALIVE_REQUESTS=1000000000
@@ -28,6 +37,8 @@ prepare() {
         start_backend "$name" '' "${ON_LOAD_CORE[@]}"
         BACKENDS+=("127.0.0.1:$PORT")
     done
+    (umask 077 && openssl rand -base64 32 >"$WORK/shared.key")
+    head --bytes 2048 /dev/urandom >"$WORK/www/2k"
     head --bytes 65536 /dev/urandom >"$WORK/www/64k"
     head --bytes 1048576 /dev/urandom >"$WORK/www/1m"
     head --bytes 32768 <(cat "$APUS_ROOT"/docs/*.md) >"$WORK/www/text"

@@ -24,7 +24,9 @@ defaults
 backend app
     balance leastconn
     option httpchk GET /health
-$(each_backend "    server bNUMBER ADDRESS check inter 5s ${GRPC:+proto h2}")
+    ${SPLICES:+option splice-request}
+    ${SPLICES:+option splice-response}
+$(each_backend "    server bNUMBER ADDRESS check inter 5s ${GRPC:+proto h2} ${PRODUCTION:+maxconn 200 cookie bNUMBER}")
 CONF
         "haproxy_$LAYER" "$port"
     } >"$WORK/$name.cfg"
@@ -36,6 +38,7 @@ CONF
 haproxy_http() {
     local route secure=''
     if [[ $SCHEME == https ]]; then secure="ssl crt $CERTIFICATE prefer-client-ciphers alpn h2,http/1.1"; fi
+    if [[ -n $PRODUCTION ]]; then haproxy_production; fi
     cat <<CONF
     http-reuse always
 frontend web
@@ -52,6 +55,17 @@ CONF
         echo "    use_backend app if { path_beg /api/section-$route/ }"
     done
     if [[ -n $ACCESS_LOG ]]; then haproxy_log; fi
+}
+
+haproxy_production() {
+    cat <<CONF
+    cookie backend insert indirect nocache
+    retries 2
+    retry-on conn-failure empty-response 502 503
+    stick-table type ip size 1000 expire 10s store http_req_rate(1s)
+    http-request track-sc0 src
+    http-request deny deny_status 429 if { sc0_http_req_rate gt 1000000 }
+CONF
 }
 
 haproxy_log() {

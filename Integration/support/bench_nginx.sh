@@ -36,6 +36,8 @@ nginx_http() {
     cat <<CONF
 http {
     $log
+    ${PRODUCTION:+limit_req_zone \$binary_remote_addr zone=clients:1m rate=1000000r/s; limit_req zone=clients burst=1000000 nodelay;}
+    ${PRODUCTION:+proxy_next_upstream error http_502 http_503; proxy_next_upstream_tries 3;}
     ${COMPRESSES:+gzip on; gzip_types text/plain;}
     keepalive_requests 1000000000;
     client_body_temp_path $WORK/$2/body;
@@ -45,7 +47,7 @@ http {
     scgi_temp_path $WORK/$2/scgi;
     upstream web {
         least_conn;
-$(each_backend '        server ADDRESS;')
+$(each_backend "        server ADDRESS ${PRODUCTION:+max_conns=200};")
         keepalive $((KEEPALIVE + ${#BACKENDS[@]}));
         keepalive_requests 1000000000;
     }

@@ -16,6 +16,9 @@ ACCESS_LOG='' # not empty: a line of JSON for each request, with the same fields
 FOLDER=''     # not empty: a folder whose files the proxies serve themselves
 COMPRESSES='' # not empty: answers are compressed for clients that take it
 PACKAGED=''   # not empty: Apus runs as the Debian package runs it
+PRODUCTION='' # not empty: limits, retries and a sticky cookie; see bench_production.sh
+SPLICES=''    # not empty: HAProxy splices TCP streams, as Apus does by default
+NODES=1       # processes of each proxy, each with its own address; those of Apus form a cluster
 WORKERS=1     # threads, or nginx's processes
 PROXY_CORES=0 # where they run
 KEEPALIVE=64  # idle backend connections that Apus and nginx keep
@@ -50,6 +53,24 @@ start_proxy() {
     die "$1 does not start"
 }
 
+# Starts NODES proxies; sets NODE_PIDS and NODE_ADDRESSES. start_proxies KIND NAME
+start_proxies() {
+    local node seed='' address CLUSTER=''
+    NODE_PIDS=() NODE_ADDRESSES=()
+    for ((node = 1; node <= NODES; node++)); do
+        if ((NODES > 1)); then
+            address=127.0.0.1:$(free_port)
+            seed=${seed:-$address}
+            CLUSTER="cluster: {address: '$address', join: ['$seed'], key_file: $WORK/shared.key}"
+        fi
+        start_proxy "$1" "$2-$node"
+        NODE_PIDS+=("$STARTED") NODE_ADDRESSES+=("$PROXY_ADDRESS")
+    done
+    if [[ -n $CLUSTER && $1 =~ ^(apus|earlier)$ ]]; then
+        wait_until 20 all_see "$NODES" "$2-1" || die "the nodes of $1 do not form a cluster"
+    fi
+}
+
 # serves PID ADDRESS
 serves() {
     is_alive "$1" || return 1
@@ -69,9 +90,11 @@ start_apus() {
         return
     fi
     if [[ -n $ACCESS_LOG ]]; then access=$WORK/$name.access; fi
+    mkdir -p "$WORK/$name"
     {
         cat <<YAML
-node: {name: $name, threads: $WORKERS}
+node: {name: $name, host: $name, threads: $WORKERS, state_directory: $WORK/$name}
+${CLUSTER:-}
 admin: {address: "unix:$WORK/$name.sock"}
 log: {level: info, access: $access}
 YAML
@@ -84,7 +107,6 @@ YAML
 # Starts two clustered instances that share a listening socket and an access log, as Packaging/apus.yaml configures them.
 start_apus_instances() {
     local name=$1 instance base_port ports=("$(free_port)" "$(free_port)")
-    (umask 077 && openssl rand -base64 32 >"$WORK/$name.key")
     mkdir -p "$WORK/$name"
     for instance in 1 2; do
         # Apus adds the instance number, less one, to the cluster port.
@@ -95,7 +117,7 @@ admin: {address: "unix:$WORK/$name.sock"}
 cluster:
   address: 127.0.0.1:$base_port
   join: ["127.0.0.1:${ports[0]}", "127.0.0.1:${ports[1]}"]
-  key_file: $WORK/$name.key
+  key_file: $WORK/shared.key
 log: {access: {to: $WORK/$name.access, format: json}}
 listeners: {web: {socket: http, pool: web}}
 $(apus_pool "path: /health")
@@ -123,7 +145,8 @@ start_earlier() {
 }
 
 apus_http() {
-    local route secure='' compression=''
+    local route secure='' compression='' limit=''
+    if [[ -n $PRODUCTION ]]; then limit='rate_limit: {requests: 1000000, per: 1s, key: client_ip}'; fi
     if [[ $SCHEME == https ]]; then secure="tls: {certificates: [$CERTIFICATE]}"; fi
     if [[ -n $COMPRESSES ]]; then compression='compression: true'; fi
     cat <<YAML
@@ -132,6 +155,7 @@ listeners:
     address: 127.0.0.1:0
     $secure
     $compression
+    $limit
     ${HTTP3:+http3: true}
     routes:
 YAML
@@ -144,15 +168,23 @@ YAML
 
 # apus_pool HEALTH-CHECK
 apus_pool() {
+    local algorithm=least_connections backend='"ADDRESS"' retries='' sticky=''
+    if [[ -n $PRODUCTION ]]; then
+        algorithm=least_time backend='{address: "ADDRESS", max_connections: 200}'
+        retries='retries: {on: [connect_failure, reset, 502, 503], attempts: 3}'
+        sticky="sticky: {cookie: {}, key_file: $WORK/shared.key}"
+    fi
     cat <<YAML
 pools:
   web:
     ${GRPC:+protocol: h2}
-    algorithm: least_connections
+    algorithm: $algorithm
+    $retries
+    $sticky
     keepalive: $KEEPALIVE
     health_check: {$1, interval: 5s, timeout: 1s}
     backends:
-$(each_backend '      - "ADDRESS"')
+$(each_backend "      - $backend")
 YAML
 }
 

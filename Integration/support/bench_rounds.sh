@@ -18,14 +18,14 @@ peers_among() {
 
 # Puts a load on each proxy in turn, ROUNDS times, and records what it cost: compare LOAD [ARGUMENT...]
 compare() {
-    local proxies proxy round
+    local proxies proxy round pid
     declare -A pids addresses
     read -ra proxies <<<"apus $PEERS"
     for proxy in "${proxies[@]}"; do
-        start_proxy "$proxy" "$proxy-$CASE"
-        pids[$proxy]=$STARTED addresses[$proxy]=$PROXY_ADDRESS
+        start_proxies "$proxy" "$proxy-$CASE"
+        pids[$proxy]=${NODE_PIDS[*]} addresses[$proxy]=${NODE_ADDRESSES[*]}
         # The first load opens connections and warms caches; it does not count.
-        "$1" 1 "$PROXY_ADDRESS" "${@:2}" >/dev/null || true
+        "$1" 1 "${addresses[$proxy]}" "${@:2}" >/dev/null || true
     done
     for ((round = 1; round <= ROUNDS; round++)); do
         if [[ -n $SLICES && $1 != constant_load ]]; then
@@ -38,14 +38,22 @@ compare() {
         # The next round begins with another proxy, so that the order differs from round to round.
         proxies=("${proxies[@]:1}" "${proxies[0]}")
     done
-    for proxy in "${proxies[@]}"; do kill_group "${pids[$proxy]}"; done
+    for proxy in "${proxies[@]}"; do
+        for pid in ${pids[$proxy]}; do kill_group "$pid"; done
+    done
     printf '%s\t%s\t%s\n' "$CASE" "$UNIT" "$TITLE" >>"$RESULTS/cases"
+}
+
+# Prints the process IDs of a proxy's nodes and their workers: processes_of "PID..."
+processes_of() {
+    local pid
+    for pid in $1; do with_children "$pid"; done
 }
 
 # Resident KiB of a proxy and its workers.
 resident_of_all() {
     local pid
-    for pid in $(with_children "$1"); do resident "$pid"; done | awk '{ sum += $1 } END { print sum }'
+    for pid in $(processes_of "$1"); do resident "$pid"; done | awk '{ sum += $1 } END { print sum }'
 }
 
 # The following functions use `proxies`, `pids` and `addresses` of compare.
@@ -53,7 +61,7 @@ resident_of_all() {
 # CPU time of a proxy and its workers so far, its own and the kernel's: ticks_of PROXY
 ticks_of() {
     local all
-    mapfile -t all < <(with_children "${pids[$1]}")
+    mapfile -t all < <(processes_of "${pids[$1]}")
     cpu_ticks "${all[@]}"
 }
 
@@ -111,7 +119,7 @@ record() {
     printf '%s\t' "$((${after#* } - ${3#* }))" "$(resident_of_all "${pids[$2]}")" "$half" "$most" >>"$RESULTS/measurements"
     printf '%s\n' "$nearly_all" >>"$RESULTS/measurements"
     # Access logs are in memory, which they would fill.
-    find "$WORK" -maxdepth 1 -name "$2-$CASE.*" -size +1M -exec truncate --size 0 {} +
+    find "$WORK" -maxdepth 1 -name "$2-$CASE-*" -size +1M -exec truncate --size 0 {} +
 }
 
 # Starts one server that is many backends, each with an address of its own; sets BACKENDS and MANY_PID.

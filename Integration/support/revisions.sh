@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # Earlier revisions of this repository, each in a clone below .build-revisions that is kept; source it after lib.sh.
 
+# shellcheck disable=SC2034 # for the scripts that source this file
+PREVIOUS_RELEASE=ace5b3de
+
 # Sets CLONE to the clone of a revision: clone_revision REVISION
 clone_revision() {
     local commit
