@@ -249,6 +249,12 @@ extension ProxyServer {
         if supervisorState.backendList.hasConnectionLimits {
             pool.connectionLimitMode = supervisorState.limitFallbackReason == nil ? "exact" : "approximate"
             pool.approximateLimitReason = supervisorState.limitFallbackReason
+            for priority in QueuePriority.allCases {
+                pool.queuedRequestsByPriority[priority.name] =
+                    sharedPool.waiters.count(of: priority) + sharedPool.outageTracker.waiters.count(of: priority)
+                // Start at zero, so that an alert sees the first failure as an increase.
+                pool.queueFailuresByPriority[priority.name] = 0
+            }
         }
         pool.active = supervisorState.active
         pool.hasHealthCheck = sharedPool.configuration.healthCheck != nil
