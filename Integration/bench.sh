@@ -9,6 +9,7 @@
 #   Integration/bench.sh --balancing  compares the latency of Apus clusters and of independent HAProxies with one HAProxy, in
 #                                     three minutes; add --help for its workloads and options
 #   Integration/bench.sh --degraded   compares failures and latency with sick and overloaded backends, in three minutes
+#   Integration/bench.sh --priorities compares queue priorities in a cluster and in independent HAProxies, in five minutes
 #   Integration/bench.sh --instructions [CASE...]
 #                                     counts instructions per request beside APUS_OLD, and fails at 5 % more, or above --limit
 #
@@ -185,14 +186,14 @@ select_peers() {
     [[ -n ${PEERS// /} ]] || die "--peers needs names, such as haproxy,nginx"
 }
 
-# Runs the balancing comparison, which has its own arguments, backends and client.
+# Runs a script from Integration/balancing, which has its own arguments, backends and client.
 compare_balancing() {
     if [[ " $* " != *" --help "* && " $* " != *" -h "* ]]; then
         require_packages haproxy python3
         build_apus
         ulimit -Sn "$(ulimit -Hn)"
     fi
-    APUS=${APUS:-} exec python3 -B "$APUS_ROOT/Integration/balancing/compare.py" --output "$RESULTS" "$@"
+    APUS=${APUS:-} exec python3 -B "$APUS_ROOT/Integration/balancing/$1" "${@:2}"
 }
 
 compare_degraded() {
@@ -207,7 +208,8 @@ compare_degraded() {
 
 if [[ ${1:-} == --degraded ]]; then compare_degraded "${@:2}"; fi
 RESULTS=${APUS_BENCH_OUTPUT:-$APUS_ROOT/.build-bench/$(date +%Y-%m-%d-%H%M%S)}
-if [[ ${1:-} == --balancing ]]; then compare_balancing "${@:2}"; fi
+if [[ ${1:-} == --balancing ]]; then compare_balancing compare.py --output "$RESULTS" "${@:2}"; fi
+if [[ ${1:-} == --priorities ]]; then compare_balancing priorities.py "${@:2}"; fi
 
 # shellcheck source-path=SCRIPTDIR source=support/bench_instructions.sh
 source "$APUS_ROOT/Integration/support/bench_instructions.sh"
@@ -218,7 +220,7 @@ COUNTS='' QUICK='' SLICES='' LIMIT='' PEERS='' SELECTED=()
 while (($# > 0)); do
     case $1 in
         --list) list_cases && exit ;;
-        --balancing | --degraded) die "$1 must be the first argument" ;;
+        --balancing | --degraded | --priorities) die "$1 must be the first argument" ;;
         --quick) QUICK=yes ;;
         --instructions) COUNTS=yes ;;
         --slices) SLICES=yes ;;
