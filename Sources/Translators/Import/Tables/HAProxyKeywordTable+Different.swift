@@ -185,7 +185,7 @@ extension HAProxyKeywordTable {
         ("maxconnrate", .notImported("set rate_limit for the listener")),
         ("maxsess", .notImported("set rate_limit for the listener")),
         ("maxssl", .notImported("set max_connections and tls.handshakes for the listener")),
-        ("maxpipes", .unneeded("Apus does not use splice(2)")),
+        ("maxpipes", .unneeded("Apus uses at most one pipe per thread")),
         ("maxcomp", .unneeded("Apus has built-in compression limits")),
         ("maxzlib", .unneeded("Apus has built-in compression limits")),
     ]
