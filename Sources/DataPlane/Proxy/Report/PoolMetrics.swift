@@ -85,6 +85,18 @@ struct SparseCounts: Sendable {
 }
 
 extension PoolReport {
+    /// Records the queued requests, and their priorities if ``connectionLimitMode`` shows that the pool has a limit.
+    mutating func addQueues(of pool: SharedPoolState) {
+        self.queuedRequestCount = pool.queuedRequestCount + pool.outageTracker.waitingRequestCount
+        guard self.connectionLimitMode != nil else { return }
+        for priority in QueuePriority.allCases {
+            self.queuedRequestsByPriority[priority.name] =
+                pool.waiters.count(of: priority) + pool.outageTracker.waiters.count(of: priority)
+            // Start at zero, so that an alert sees the first failure as an increase.
+            self.queueFailuresByPriority[priority.name] = 0
+        }
+    }
+
     /// Fills in this pool report from the pool-wide counters.
     ///
     /// Its backend reports must already be set.

@@ -249,12 +249,6 @@ extension ProxyServer {
         if supervisorState.backendList.hasConnectionLimits {
             pool.connectionLimitMode = supervisorState.limitFallbackReason == nil ? "exact" : "approximate"
             pool.approximateLimitReason = supervisorState.limitFallbackReason
-            for priority in QueuePriority.allCases {
-                pool.queuedRequestsByPriority[priority.name] =
-                    sharedPool.waiters.count(of: priority) + sharedPool.outageTracker.waiters.count(of: priority)
-                // Start at zero, so that an alert sees the first failure as an increase.
-                pool.queueFailuresByPriority[priority.name] = 0
-            }
         }
         pool.active = supervisorState.active
         pool.hasHealthCheck = sharedPool.configuration.healthCheck != nil
@@ -268,7 +262,7 @@ extension ProxyServer {
                 )
             }
         }
-        pool.queuedRequestCount = sharedPool.queuedRequestCount + sharedPool.outageTracker.waitingRequestCount
+        pool.addQueues(of: sharedPool)
         pool.add(loopMetrics.metricsByPoolName[pool.name] ?? PoolMetrics())
         return pool
     }
