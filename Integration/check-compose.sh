@@ -68,6 +68,9 @@ broken_lossy_gossip() {
 }
 # Neither active nor passive health checks eject a backend.
 broken_backend_faults() { configuration 's/unhealthy_threshold: 2/unhealthy_threshold: 100/; s/passive_health: .*/passive_health: off/'; }
+broken_sick_backend() { configuration 's/passive_health: .*/passive_health: off/'; }
+# Nodes get no zone, because the scenario's edit no longer matches their line.
+broken_zones() { configuration 's/^node: {/node:  {/'; }
 # Overrides made on host 2 reach the other hosts three seconds late.
 broken_drain() {
     # shellcheck disable=SC2016
