@@ -8,7 +8,7 @@ import socket
 import subprocess
 import threading
 import time
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 from lan import Lan, run
@@ -24,6 +24,15 @@ CLIENT_LIMIT = 2
 def pool(servers, port, **settings):
     backends = [{"name": name, "address": f"{SERVERS[name]}:{port}"} for name in servers]
     return {"backends": backends, "health_check": {"port": CHECK_PORT, "interval": "2s", "unhealthy_threshold": 2}, **settings}
+
+
+def longest_cpu_wait():
+    """Returns the most seconds that a live thread of this PID namespace has spent waiting for a CPU."""
+    waits = [0]
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            waits += [int(file.read_text().split()[1]) for file in process.glob("task/*/schedstat")]
+    return max(waits) / 1e9
 
 
 class Node:

@@ -8,13 +8,14 @@ import time
 import urllib.request
 
 from checkers import HISTORY, IDLE, STATE, Round
-from cluster import OFFENDER, SERVERS, Cluster
+from cluster import OFFENDER, SERVERS, Cluster, longest_cpu_wait
 from faults import CHANGES, FAULTS, SWITCHES, Impact, raise_weight
 from traffic import ERRORS
 
 APUS, APUS_OLD, SEED, WORK = os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2]), sys.argv[3], sys.argv[4]
 ROUNDS = 3
 PATIENCE_SECONDS = 60
+STARTED_AT = time.monotonic()
 
 
 def violations(checkers, *arguments):
@@ -41,9 +42,11 @@ def settle(find_problems):
 
 
 def require(claim, problems):
-    print(f"FAILED seed {SEED}: {claim}: {problems}" if problems else f"ok seed {SEED}: {claim}")
     if problems:
+        load = f"threads waited for a CPU for up to {longest_cpu_wait():.0f} of {time.monotonic() - STARTED_AT:.0f} s"
+        print(f"FAILED seed {SEED}: {claim}: {problems}; {load}")
         sys.exit(1)
+    print(f"ok seed {SEED}: {claim}")
 
 
 def run_round(cluster, fault, rng):
