@@ -18,7 +18,7 @@ source "$APUS_ROOT/Integration/support/revisions.sh"
 if [[ -z ${APUS_IN_NAMESPACE:-} ]]; then
     require_packages iproute2 nftables python3 util-linux
     build_apus
-    build_revision ace5b3de
+    build_revision "$PREVIOUS_RELEASE"
     APUS_JOBS=${APUS_JOBS:-$((($(nproc) + 1) / 2))}
     as_root env APUS="$APUS" APUS_OLD="$APUS_OLD" APUS_JOBS="$APUS_JOBS" APUS_KEEP="${APUS_KEEP:-}" APUS_IN_NAMESPACE=1 \
         unshare --net "$BASH" "$0" "$@"
