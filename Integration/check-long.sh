@@ -12,13 +12,15 @@
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=support/revisions.sh
+source "$APUS_ROOT/Integration/support/revisions.sh"
 # Paths may be relative to the caller's directory.
 for name in APUS APUS_DEB APUS_OLD APUS_GATEWAY_API; do
     if [[ -n ${!name:-} ]]; then export "$name=$(realpath --canonicalize-missing "${!name}")"; fi
 done
 cd "$APUS_ROOT"
 
-APUS_RELEASED=${APUS_RELEASED:-a74541a ace5b3de}
+APUS_RELEASED=${APUS_RELEASED:-a74541a $PREVIOUS_RELEASE}
 PREVIOUS=${APUS_RELEASED##* }
 
 simulate_clusters() {
