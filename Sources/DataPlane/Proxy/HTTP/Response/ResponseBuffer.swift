@@ -172,7 +172,7 @@ final class ResponseBuffer {
             exchange.extras?.bodyFilter?.backendPaused()
             exchange.connection.flush()
             if self.hasRoom { exchange.upstream?.resumeReading() }
-        case .retry, .replaced, .unusable: preconditionFailure("only a response head has this outcome")
+        default: preconditionFailure("only a response head has this outcome")
         }
     }
 
