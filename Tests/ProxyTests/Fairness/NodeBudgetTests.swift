@@ -65,6 +65,10 @@ import Testing
             percent.withLockedValue { $0 = usage }
             harness.advanceTime(.milliseconds(limit == 1 ? 5 : 100))
             #expect(heavy.count { $0.isClosed } == ended && !other.isClosed)
+            #expect(memoryGuard.pausesReads(on: harness.worker) == (ended > 0))
+            percent.withLockedValue { $0 = 50 }
+            harness.advanceTime(.milliseconds(10))
+            #expect(!memoryGuard.pausesReads(on: harness.worker))
         }
     }
 }

@@ -97,10 +97,15 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     func inputEnded() {}
     func outputEnded() {}
 
-    /// Always keeps reading, to receive WINDOW_UPDATE frames.
+    /// Keeps reading, to receive WINDOW_UPDATE frames, except while the node is freeing memory.
     ///
     /// Stream flow control provides the back-pressure.
-    final func readCompleted() { self.transport?.read() }
+    final func readCompleted() {
+        guard let transport = self.transport else { return }
+        guard self.worker.memoryGuard?.pausesReads(on: self.worker) == true else { return transport.read() }
+        let delay: TimeAmount = .milliseconds(Int64(MemoryGuard.minDelayMilliseconds))
+        _ = self.worker.eventLoop.assumeIsolated().scheduleTask(in: delay) { self.readCompleted() }
+    }
 
     func becameWritable() { self.scheduleFlush() }
 

@@ -13,7 +13,7 @@ final class MemoryGuard: Sendable {
     private static let threshold: Double = 0.85
     /// The fastest growth to expect from one event loop, in bytes per millisecond.
     private static let maxGrowthRate: Int = 2 << 20
-    private static let minDelayMilliseconds: Int = 5
+    static let minDelayMilliseconds: Int = 5
     /// How long memory is watched after the last stall.
     private static let watchMilliseconds: Int = 1_000
 
@@ -26,6 +26,10 @@ final class MemoryGuard: Sendable {
     private let limit: Atomic<Int> = Atomic(.max)
     private let hasNewStall: Atomic<Bool> = Atomic(false)
     private let isWatching: Atomic<Bool> = Atomic(false)
+    /// Whether the last measurement calls for ending transfers.
+    private let needsRelief: Atomic<Bool> = Atomic(false)
+    /// When the last measurement becomes too old to rely on, in monotonic nanoseconds.
+    private let measurementExpiry: Atomic<UInt64> = Atomic(0)
     private let state: Mutex<State> = Mutex(State())
     private let residentBytes: @Sendable () -> Int
     private let logger: Logger
@@ -50,19 +54,38 @@ final class MemoryGuard: Sendable {
         worker.eventLoop.execute { self.check(on: worker, quietMilliseconds: Self.watchMilliseconds) }
     }
 
+    /// Whether HTTP/2 connections must stop reading until transfers have been ended.
+    ///
+    /// Their open windows could otherwise fill the remaining memory in that time.
+    func pausesReads(on worker: Worker) -> Bool {
+        guard self.isWatching.load(ordering: .relaxed) else { return false }
+        // The watching event loop may be late.
+        if worker.now > self.measurementExpiry.load(ordering: .relaxed) { _ = self.measure(on: worker) }
+        return self.needsRelief.load(ordering: .relaxed)
+    }
+
+    /// Returns the fraction of the limit that is in use, and the milliseconds until it could reach the threshold.
+    private func measure(on worker: Worker) -> (usage: Double, delay: Int) {
+        let limit: Double = Double(self.limit.load(ordering: .relaxed))
+        let usage: Double = Double(self.residentBytes()) / limit
+        let time: Int = Int((Self.threshold - usage) * limit) / Self.maxGrowthRate / worker.loopCount
+        let delay: Int = min(Self.watchMilliseconds, max(Self.minDelayMilliseconds, time))
+        let hasGrown: Bool = self.state.withLock { state in
+            if usage < AdaptiveConnectionLimit.memoryLowWatermark { state.unexplainedUsage = 0 }
+            return usage >= state.unexplainedUsage + AdaptiveConnectionLimit.minMemoryUsageGrowth
+        }
+        self.needsRelief.store(usage >= Self.threshold && hasGrown, ordering: .relaxed)
+        self.measurementExpiry.store(worker.now + UInt64(delay) * 1_000_000, ordering: .relaxed)
+        return (usage, delay)
+    }
+
     private func check(on worker: Worker, quietMilliseconds: Int) {
         let quiet: Int = self.hasNewStall.exchange(false, ordering: .relaxed) ? 0 : quietMilliseconds
         guard quiet <= Self.watchMilliseconds, !worker.isStopped else {
             return self.isWatching.store(false, ordering: .relaxed)
         }
-        let limit: Int = self.limit.load(ordering: .relaxed)
-        let usage: Double = Double(self.residentBytes()) / Double(limit)
-        let headroom: Int = Int((Self.threshold - usage) * Double(limit))
-        let delay: Int = min(
-            Self.watchMilliseconds,
-            max(Self.minDelayMilliseconds, headroom / Self.maxGrowthRate / worker.loopCount)
-        )
-        self.relieveIfNeeded(usage: usage, limit: limit, on: worker).whenComplete { _ in
+        let (usage, delay): (Double, Int) = self.measure(on: worker)
+        self.relieveIfNeeded(usage: usage, on: worker).whenComplete { _ in
             worker.eventLoop.scheduleTask(in: .milliseconds(Int64(delay))) {
                 self.check(on: worker, quietMilliseconds: quiet + delay)
             }
@@ -70,13 +93,10 @@ final class MemoryGuard: Sendable {
     }
 
     /// Returns free memory to the OS, and ends transfers on all event loops if that is not enough.
-    private func relieveIfNeeded(usage: Double, limit: Int, on worker: Worker) -> EventLoopFuture<Void> {
+    private func relieveIfNeeded(usage: Double, on worker: Worker) -> EventLoopFuture<Void> {
         let loop: any EventLoop = worker.eventLoop
-        let hasGrown: Bool = self.state.withLock { state in
-            if usage < AdaptiveConnectionLimit.memoryLowWatermark { state.unexplainedUsage = 0 }
-            return usage >= state.unexplainedUsage + AdaptiveConnectionLimit.minMemoryUsageGrowth
-        }
-        guard usage >= Self.threshold, hasGrown else { return loop.makeSucceededVoidFuture() }
+        let limit: Int = self.limit.load(ordering: .relaxed)
+        guard self.needsRelief.load(ordering: .relaxed) else { return loop.makeSucceededVoidFuture() }
         HeapTrimmer.trim()
         guard Double(self.residentBytes()) >= AdaptiveConnectionLimit.memoryLowWatermark * Double(limit) else {
             return loop.makeSucceededVoidFuture()
