@@ -46,6 +46,15 @@ import Testing
         #expect(try (0.1..<15).contains(median(name, aftermath: 20, of: \.recoveryTime)))
     }
 
+    /// Each node counts its own timeouts, and sends each backend only one request a second here.
+    @Test func a_backend_of_a_quiet_pool_recovers_within_half_a_minute() throws {
+        #expect(try (0.1..<30).contains(median("hanging", aftermath: 35, of: \.recoveryTime)))
+    }
+
+    @Test func eight_nodes_avoid_a_sick_backend() throws {
+        #expect(try median("partial", "random", nodes: 8, of: \.failedShare) < 0.03)
+    }
+
     @Test(arguments: ["pair", "retrying", "restarts"], ["round_robin", "least_connections"])
     func a_brief_fault_has_no_lasting_effect(name: String, algorithm: String) throws {
         #expect(try median(name, algorithm, nodes: 1, aftermath: 30) { $0.share(from: 12) { !$0.succeeded } } < 0.01)
