@@ -17,7 +17,7 @@ import Testing
 
     /// The first thousand seeds include these, in which retrying clients sustain an overload.
     private static let knownCollapses: [UInt64: Comment] = [
-        91: "spilling between two small zones is unstable here; with other random picks the control collapses instead",
+        831: "the control sheds load by giving a backend that sends only 429 more than its share",
         884: "the control sheds load by giving a backend that sends only 404 more than its share",
     ]
 
