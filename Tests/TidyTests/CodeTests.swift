@@ -69,7 +69,7 @@ enum CodeRules {
     static let impure = [
         "Date()", "Date.now", "print(", "debugPrint(", "dump(", "readLine(", "ContinuousClock", "SuspendingClock",
         "Task.sleep", "SystemRandomNumberGenerator", "clock_gettime(", "getenv(", "CommandLine", "UUID()",
-        "WallClock", "NamedFile", "FileChangeStamp", "DetachedThread", "BlockingQueue",
+        "WallClock", "NamedFile", "FileChangeStamp", "DetachedThread", "BlockingQueue", "Ticker",
     ]
 
     /// Whether a line draws from the system's random source: a random function without `using:`.
