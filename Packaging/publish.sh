@@ -42,6 +42,11 @@ push_images() {
 
 create_release() {
     local options=(--verify-tag --title "Apus $VERSION")
+    # The release exists already if its tag was made on GitHub's release page, or if this script has run before.
+    if gh release view "$TAG" >/dev/null 2>&1; then
+        gh release upload "$TAG" --clobber "$ASSETS"/*
+        return
+    fi
     if [[ $VERSION == *-* ]]; then options+=(--prerelease); fi
     gh release create "$TAG" "${options[@]}" \
         --notes "The packages run on Debian 12 and 13. The image is \`$IMAGE:$VERSION\`. Read \`docs/upgrading.md\` before you upgrade." \
