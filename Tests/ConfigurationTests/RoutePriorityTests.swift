@@ -10,6 +10,8 @@ import Testing
     @Test(arguments: [
         ("backends: ['10.0.0.1:80']", 1), ("backends: ['10.0.0.1:80'], max_connections: 8", 0),
         ("backends: [{address: '10.0.0.1:80', max_connections: 8}]", 0),
+        ("backends: [{address: '10.0.0.1:80', max_connections: 8}, '10.0.0.2:80']", 1),
+        ("backends: [{address: '10.0.0.1:80', max_connections: 8}, {address: '10.0.0.2:80', backup: true}]", 0),
         ("backends: [{srv: _http._tcp.example.com}]", 1),
         ("backends: [{srv: _http._tcp.example.com, max_connections: 8}]", 0), ("backends: [{file: /etc/web.list}]", 0),
     ])

@@ -46,20 +46,22 @@ extension Route {
         guard self.queuePriority != .normal else { return }
         for index in targetPoolIndices where pools.indices.contains(index) && !pools[index].mayHaveConnectionLimit {
             field.reportWarning(
-                "pool \(DiagnosticFormatter.quoted(pools[index].name)) has no limit, so requests never wait for a slot; "
-                    + "set 'max_connections' on the pool or its backends"
+                "pool \(DiagnosticFormatter.quoted(pools[index].name)) has a backend without a limit, so requests do not queue; "
+                    + "set 'max_connections' on the pool or on every backend"
             )
         }
     }
 }
 
 extension Pool {
-    /// Whether the pool or a backend has `max_connections`, or a backend list could set it.
+    /// Whether the pool or each primary backend has `max_connections`, or a backend list could set it.
     fileprivate var mayHaveConnectionLimit: Bool {
-        self.maxConnections != nil || backends.contains { $0.maxConnections != nil }
-            || backendSources.contains { source in
-                if case .srvRecords = source.kind { source.backendDefaults.maxConnections != nil } else { true }
-            }
+        self.maxConnections != nil
+            || backends.allSatisfy { $0.maxConnections != nil || $0.backupLevel > 0 || $0.weight == 0 }
+                && backendSources.allSatisfy { source in
+                    guard case .srvRecords = source.kind else { return true }
+                    return source.backendDefaults.maxConnections != nil || source.backendDefaults.backupLevel > 0
+                }
     }
 }
 
