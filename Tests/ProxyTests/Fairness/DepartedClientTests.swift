@@ -36,6 +36,23 @@ import Testing
         }
     }
 
+    @Test func a_half_closed_client_is_probed_and_leaves_a_full_listener() throws {
+        try TwoSites.run(listener: ", max_connections: 1") { _, harness in
+            let client = try self.http2Request(harness)
+            try harness.accept()
+            client.finish()
+            harness.settle()
+            for _ in 0..<2 {
+                _ = client.takeBytes()
+                harness.advanceTime(.seconds(1))
+                #expect(client.bytes.starts(with: [0, 0, 8, Frame.Kind.ping]) && !client.isClosed)
+            }
+            harness.worker.listeners[0].current.settings.concurrencyLimits.connectionLimiter.acquire()
+            harness.advanceTime(.seconds(1))
+            #expect(client.isClosed && harness.heldResources == [])
+        }
+    }
+
     @Test(arguments: ["HTTP/2", "body", "pipelined"], [", max_connections: 1", ", abort_on_close: true"])
     func a_later_close_is_noticed(kind: String, keys: String) throws {
         try TwoSites.run(pools: keys) { sites, harness in

@@ -20,6 +20,8 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     private static let maxDiscardedBytes = 1 << 20
     /// The nanoseconds without a request after which the connection releases its unused memory.
     private static let memoryReleaseDelay: UInt64 = 2_000_000_000
+    /// The nanoseconds between PINGs to a half-closed client, since only a write reveals that it has closed its socket.
+    private static let probeInterval: UInt64 = 500_000_000
 
     let clientInfo: MultiplexedClientInfo
     private var stateMachine = GoAwayStateMachine()
@@ -180,6 +182,11 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     }
 
     override func deadlineReached(now: UInt64) {
+        if self.isHalfClosed, self.stateMachine.state == .refusing {
+            if !self.hasOutput { self.session.ping() }
+            self.scheduleFlush()
+            return self.setDeadline(after: Self.probeInterval)
+        }
         if let deadline = self.deferredIdleDeadline.take(), now < deadline {
             for block in self.session.discardableMemory { MemoryPageReleaser.releasePages(within: block) }
             return self.worker.timers.setDeadline(self, now: now, after: deadline - now)
@@ -222,6 +229,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     override func inputEnded() {
         self.perform(self.stateMachine.inputClosed())
         self.isHalfClosed = true
+        if self.stateMachine.state == .refusing { self.setDeadline(after: Self.probeInterval) }
         for stream in self.session.streams { (stream.delegate as? DownstreamStream)?.connectionHalfClosed() }
     }
 

@@ -19,6 +19,22 @@ final class HalfClosedClients: @unchecked Sendable {
             (self.list, self.eventLoop, self.client) = (list, client.worker.eventLoop, client)
         }
 
+        fileprivate func disconnect() {
+            guard let client = self.client else { return }
+            client.abort(.clientGone)
+            client.stream?.connection.closeNow()
+        }
+
+        /// Checks every second whether the listener is full, and disconnects the client if so.
+        ///
+        /// A full listener leaves new clients in the kernel's queue, where they cannot evict anyone.
+        fileprivate func watch(_ limiter: ListenerConnectionLimiter) {
+            guard self.client != nil, limiter.hasLimit else { return }
+            self.eventLoop.scheduleTask(in: .seconds(1)) {
+                if limiter.remainingConnections == 0 { self.disconnect() } else { self.watch(limiter) }
+            }
+        }
+
         /// Removes the entry when its exchange ends.
         func remove() {
             self.client = nil
@@ -36,9 +52,11 @@ final class HalfClosedClients: @unchecked Sendable {
     static func add(_ exchange: Exchange) {
         let extras: ExchangeExtras = exchange.ensureExtras()
         guard extras.halfClosedEntries.isEmpty else { return }
+        let limits: ListenerConcurrencyLimits = exchange.snapshot.settings.concurrencyLimits
+        let entry: Entry = limits.halfClosedClients.append(exchange.connection)
+        entry.watch(limits.connectionLimiter)
         extras.halfClosedEntries = [
-            exchange.worker.clients.capacity.halfClosedClients.append(exchange.connection),
-            exchange.snapshot.settings.concurrencyLimits.halfClosedClients.append(exchange.connection),
+            entry, exchange.worker.clients.capacity.halfClosedClients.append(exchange.connection),
         ]
     }
 
@@ -52,11 +70,7 @@ final class HalfClosedClients: @unchecked Sendable {
             return entry
         }
         guard let oldest else { return false }
-        oldest.eventLoop.execute {
-            guard let client = oldest.client else { return }
-            client.abort(.clientGone)
-            client.stream?.connection.closeNow()
-        }
+        oldest.eventLoop.execute { oldest.disconnect() }
         return true
     }
 
