@@ -150,6 +150,14 @@ extension PoolReport {
     }
 }
 
+extension SharedPoolState {
+    /// The buffered response bytes; nil without `response_buffering`, unless some remain from before a reload.
+    var reportedResponseBufferBytes: Int? {
+        let bytes: Int = self.responseBuffers.bytes
+        return self.settings.buffersResponses || bytes > 0 ? bytes : nil
+    }
+}
+
 extension LocalResponseReason {
     /// The names of all local response reasons, indexed by raw value.
     static let names = Self.allCases.map(\.name)

@@ -238,7 +238,7 @@ extension ProxyServer {
         pool.name = sharedPool.settings.name
         pool.algorithm = sharedPool.configuration.algorithm.rawValue
         pool.hashOverflows = sharedPool.hashLoadBound?.divertedRequestCount
-        if sharedPool.settings.buffersResponses { pool.responseBufferBytes = sharedPool.responseBuffers.bytes }
+        pool.responseBufferBytes = sharedPool.reportedResponseBufferBytes
         pool.configurationSource = sharedPool.configuration.origin
         pool.tlsVerification = sharedPool.tls.map { $0.tlsSettings.verifiesCertificate ? "verified" : "unverified" }
         pool.backends = Self.backendReports(loopMetrics, supervisorState) { _ in true }
