@@ -35,6 +35,18 @@ import Testing
         }
     }
 
+    @Test(arguments: ["", ", request_buffering: true"]) func waiting_uploads_count_as_stalled(keys: String) throws {
+        try TwoSites.run(pools: keys) { sites, harness in
+            harness.worker.memoryGuard = MemoryGuard(logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }) {
+                1 << 20
+            }
+            harness.worker.memoryGuard?.setLimit(1 << 20)
+            let rest = "Content-Length: 900000\r\n\r\n" + TwoSites.body(kibibytes: 100)
+            let client = try sites.request(method: "POST", rest: rest)
+            #expect(client.isClosed)
+        }
+    }
+
     @Test func one_pool_leaves_encoder_memory_for_others() throws {
         try TwoSites.run { _, harness in
             let scheduler = CompressionScheduler(eventLoop: harness.loop)

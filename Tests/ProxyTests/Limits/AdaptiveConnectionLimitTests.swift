@@ -21,9 +21,11 @@ import Testing
         #expect(ceiling.currentLimit == 450)
         ceiling.update(memoryUsageFraction: 0.92, connectionCount: 450)
         #expect(ceiling.currentLimit == 405)
-        // Nothing changes between the two watermarks.
+        // Nothing changes between 85% and 90%.
         ceiling.update(memoryUsageFraction: 0.85, connectionCount: 400)
         #expect(ceiling.currentLimit == 405)
+        ceiling.update(memoryUsageFraction: 0.84, connectionCount: 400)
+        #expect(ceiling.currentLimit == 810)
     }
 
     @Test func limit_recovers_within_five_updates() {

@@ -4,7 +4,7 @@
 /// tenth each time usage grows further, and is back at its maximum five updates after there is enough memory.
 struct AdaptiveConnectionLimit: Equatable {
     /// The memory usage fractions above which the connection limit is lowered (high) and below which it is raised
-    /// (low).
+    /// fastest (low).
     private static let memoryHighWatermark = 0.9
     static let memoryLowWatermark = 0.8
     /// How much the fraction of memory in use must grow before the connection limit is lowered again.
@@ -28,9 +28,10 @@ struct AdaptiveConnectionLimit: Equatable {
     ///
     /// Call it every second.
     mutating func update(memoryUsageFraction: Double, connectionCount: Int) {
-        if memoryUsageFraction < Self.memoryLowWatermark {
+        if memoryUsageFraction < MemoryGuard.threshold {
             self.memoryUsageAtLastReduction = 0
-            self.currentLimit = min(self.maximum, max(2 * self.currentLimit, self.maximum / 16 + 1))
+            let floor: Int = memoryUsageFraction < Self.memoryLowWatermark ? self.maximum / 16 + 1 : 0
+            self.currentLimit = min(self.maximum, max(2 * self.currentLimit, floor))
         } else if memoryUsageFraction >= Self.memoryHighWatermark,
             memoryUsageFraction >= self.memoryUsageAtLastReduction + Self.minMemoryUsageGrowth
         {

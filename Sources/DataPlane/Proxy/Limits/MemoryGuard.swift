@@ -10,7 +10,7 @@ import Synchronization
 /// ``OverloadMonitor``. So after a stall, memory is measured more often the closer it is to the limit.
 final class MemoryGuard: Sendable {
     /// The fraction of the limit at which transfers are ended, which is before the node rejects connections.
-    private static let threshold: Double = 0.85
+    static let threshold: Double = 0.85
     /// The fastest growth to expect from one event loop, in bytes per millisecond.
     private static let maxGrowthRate: Int = 2 << 20
     static let minDelayMilliseconds: Int = 5

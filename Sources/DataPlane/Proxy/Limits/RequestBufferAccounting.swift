@@ -20,6 +20,7 @@ extension Exchange {
         let (budget, bytes): (BufferBudget, Int) = (self.worker.requestBufferUsage, extras.bufferedBytes)
         if let old = extras.requestBufferCharge.take() { budget.add(-old.bytes, to: old.share) }
         guard bytes > 0 else { return }
+        if bytes >= StalledTransfer.minBytes { self.worker.memoryGuard?.watch(from: self.worker) }
         budget.add(bytes, to: self.requestBufferShare)
         extras.requestBufferCharge = (self.requestBufferShare, bytes)
     }

@@ -6,7 +6,7 @@ import Routing
 /// An upload or download that holds memory because its receiver is slow, and that ``MemoryGuard`` may end.
 struct StalledTransfer: Sendable {
     /// The least that a transfer must hold to be worth ending.
-    private static let minBytes: Int = 32 << 10
+    static let minBytes: Int = 32 << 10
 
     /// The pool's name; nil for a local response, and once only queued output is left of the exchange.
     let pool: String?
@@ -71,7 +71,14 @@ struct StalledTransfer: Sendable {
     }
 
     private static func heldBytes(of client: ClientConnection) -> Int {
-        let readAhead: Int = client.exchange?.extras?.responseBuffer?.allocatedBytes ?? 0
-        return self.queuedBytes(of: client) + readAhead + (client.input.unprocessedBytes?.readableBytes ?? 0)
+        let extras: ExchangeExtras? = client.exchange?.extras
+        let sizes: [Int?] = [
+            client.input.unprocessedBytes?.readableBytes, client.stream?.unreadBytes,
+            extras?.responseBuffer?.allocatedBytes,
+            (client.exchange?.upstream?.transport as? StreamConnectionAdapter)?.unreadBytes,
+            // A filter of an idle event stream holds memory too, but that stream is not stalled.
+            client.isWritable ? nil : extras?.bodyFilter?.heldBytes,
+        ]
+        return sizes.reduce(self.queuedBytes(of: client)) { $0 + ($1 ?? 0) }
     }
 }

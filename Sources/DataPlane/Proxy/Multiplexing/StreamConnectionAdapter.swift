@@ -43,6 +43,8 @@ class StreamConnectionAdapter: Connection, MultiplexedHTTPStreamDelegate {
         self.pendingInput?.writeBytes(bytes)
     }
 
+    final var unreadBytes: Int { self.pendingInput?.readableBytes ?? 0 }
+
     final func discardInput() { self.pendingInput = nil }
 
     func streamChanged(_ events: StreamEvents) {

@@ -81,6 +81,8 @@ final class CompressingBodyFilter: ResponseBodyFilter {
     /// Whether compression work remains, which pauses backend reads and keeps the exchange open.
     var hasPendingWork: Bool { !self.pendingInput.isEmpty || (self.isInputComplete && !self.isFullyWritten) }
 
+    var heldBytes: Int { self.pendingInput.reduce(self.encoder?.memoryFootprintBytes ?? 0) { $0 + $1.readableBytes } }
+
     private var isInputComplete: Bool { self.isInputEnded || self.stream?.isInputComplete == true }
 
     // MARK: Input

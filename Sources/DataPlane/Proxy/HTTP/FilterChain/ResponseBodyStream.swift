@@ -21,6 +21,8 @@ protocol ResponseBodyFilter: AnyObject {
     ///
     /// While it does, the body's producer is paused and the exchange stays open.
     var hasPendingWork: Bool { get }
+    /// The memory that the filter holds, in bytes.
+    var heldBytes: Int { get }
 
     /// Queues body bytes without their framing.
     func add(_ chunk: ByteBuffer)

@@ -18,6 +18,7 @@ enum RequestBodyForwarder {
         let connection = exchange.connection
         guard let upstream = exchange.upstream, case .attached = exchange.stateMachine.upstream else {
             connection.input.isStalled = true
+            exchange.worker.memoryGuard?.watch(from: exchange.worker)
             return .awaitingBackend
         }
         guard var bytes = connection.input.unprocessedBytes.take() else { return .awaitingBackend }
