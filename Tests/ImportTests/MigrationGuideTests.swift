@@ -20,7 +20,7 @@ import Testing
         Page(
             name: "coming-from-nginx.md",
             product: .nginx,
-            rows: 50,
+            rows: 52,
             environment: [
                 "`upstream`":
                     "upstream web { server 10.0.1.10:8000; ROW } server { location / { proxy_pass http://web; } }",

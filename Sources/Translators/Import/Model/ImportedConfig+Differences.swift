@@ -86,6 +86,7 @@ extension ImportedConfig {
             comments.append(
                 "response_buffering holds up to 16 MiB of a response, in memory; with more, a slow client keeps its backend busy."
             )
+            comments.append("It delays no data, and also covers a pool's locations with proxy_buffering off.")
         }
         if routes.count(where: { $0["rate_limit"] != nil || $0["client_limit"] != nil }) > 1 {
             comments.append(

@@ -59,17 +59,14 @@ extension NginxImporter {
         if scope.isOn("ssl_verify_client") { steps = [.route(.constant(true), .responding(withStatus: 403))] }
         let sendsProxyHeader: Bool = kind == .tcp && scope.isOn("proxy_protocol")
         let mayRetry: Bool = kind != .tcp || scope.isOn("proxy_next_upstream", default: true)
+        let variant: String = "\(sendsProxyHeader) \(mayRetry)"
         for directive in scope.enclosingBlocks.last ?? [] where directive.name == "proxy_pass" {
             directive.receipt.consume()
             steps += scope.possibleExpansions(of: directive.firstArgument).map { possible in
                 var target = NginxProxyPassTarget("tcp://" + possible.text, isGRPC: false)
                 target?.usesTLS = scope.isOn("proxy_ssl")
                 guard !possible.when.hasUnknownCondition, let target,
-                    let pool = findOrCreatePool(
-                        for: target,
-                        in: scope,
-                        streamVariant: "\(sendsProxyHeader) \(mayRetry)"
-                    )
+                    let pool = findOrCreatePool(for: target, in: scope, streamVariant: variant)
                 else {
                     diagnostics.add(
                         .notImported,
