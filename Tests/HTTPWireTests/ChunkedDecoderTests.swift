@@ -117,12 +117,12 @@ struct ChunkedDecoderTests {
         }
     }
 
-    @Test("only hop-by-hop trailers are dropped when trailers stay separate from headers")
+    @Test("only hop-by-hop and framing trailers are dropped when trailers stay separate from headers")
     func trailersApart() {
         var rules = TrailerRules()
         rules.receiverKeepsTrailersSeparate = true
         let kept = "Content-Type: a\r\nDate: b\r\nLocation: c\r\nAuthorization: d\r\nVia: e\r\n"
-        let body = latin1("0\r\nTE: x\r\n\(kept)Connection: x\r\nTransfer-Encoding: x\r\n\r\n")
+        let body = latin1("0\r\nTE: x\r\n\(kept)Content-Length: 0\r\nConnection: x\r\nTransfer-Encoding: x\r\n\r\n")
         #expect(text(Self.decode(body, rules: rules).forwarded) == "0\r\n\(kept)\r\n")
     }
 

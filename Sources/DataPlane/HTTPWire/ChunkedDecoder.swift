@@ -53,7 +53,7 @@ package enum ChunkedError: Error, Equatable, Sendable {
 package struct TrailerRules: Sendable, BitwiseCopyable {
     /// The size and count limits of the trailer section.
     package var limits = HeadLimits(headerSize: 8192, headerCount: 64)
-    /// Whether the receiver keeps trailers separate from headers, as HTTP/2 does, so that all trailers can be
+    /// Whether the receiver keeps trailers separate from headers, as HTTP/2 does, so that most trailers can be
     /// forwarded.
     package var receiverKeepsTrailersSeparate = false
 
@@ -223,7 +223,7 @@ package struct ChunkedDecoder: Sendable {
     private func mayForwardTrailer(_ name: UnsafeRawBufferPointer, _ hopByHopNames: HeaderNameSet) -> Bool {
         if hopByHopNames.contains(name) { return false }
         return trailerRules.receiverKeepsTrailersSeparate
-            ? !TrailerFilter.isHopByHop(name) : TrailerFilter.mayBeForwarded(name)
+            ? !TrailerFilter.isAlwaysForbidden(name) : TrailerFilter.mayBeForwarded(name)
     }
 
     /// Parses a backend's malformed trailer line; nil if it is incomplete.

@@ -9,10 +9,10 @@ enum TrailerFilter {
             && !isForwardingHeader(name)
     }
 
-    /// Whether the name is a hop-by-hop header, which no HTTP version allows as a trailer.
-    static func isHopByHop(_ name: UnsafeRawBufferPointer) -> Bool {
+    /// Whether the name is a hop-by-hop header or Content-Length, which no HTTP version allows as trailers.
+    static func isAlwaysForbidden(_ name: UnsafeRawBufferPointer) -> Bool {
         switch KnownHeader(name) {
-        case .connection, .keepAlive, .proxyConnection, .te, .transferEncoding, .upgrade: true
+        case .connection, .keepAlive, .proxyConnection, .te, .transferEncoding, .upgrade, .contentLength: true
         default: false
         }
     }
