@@ -210,7 +210,7 @@ async def talk(request, peer, reader, writer):
 def reset(writer):
     """Closes with RST, as a process that dies with unread data does."""
     raw = writer.get_extra_info("socket")
-    if raw is not None:
+    if raw is not None and raw.fileno() >= 0:
         raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     writer.transport.abort()
 
