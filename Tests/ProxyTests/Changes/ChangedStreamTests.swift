@@ -275,10 +275,10 @@ private final class NamedHTTP2Server: Sendable {
         }
 
         func respond(_ head: String, _ body: String) {
-            _ = Array(head.utf8).withUnsafeBytes { self.stream.write($0) }
-            self.body.writeString(body)
-            // First the body, then its end.
-            for rest in [body, ""] { _ = Array(rest.utf8).withUnsafeBytes { self.stream.write($0) } }
+            _ = Array(head.utf8).withUnsafeBytes {
+                self.stream.sendResponseHeads($0, parsedHeaders: UnsafeBufferPointer(start: nil, count: 0))
+            }
+            self.stream.responsePayloadBuffered(self.body.writeString(body))
             self.stream.flush()
         }
     }
