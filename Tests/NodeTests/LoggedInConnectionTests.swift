@@ -111,18 +111,18 @@ struct LoggedInConnectionTests {
     @Test("a reload that leaves the pool as it was keeps logins")
     func reload() async throws {
         let backend = try backend()
-        func yaml(_ more: String = "") -> String {
+        func yaml(idle: String) -> String {
             """
             listeners:
-              web: {address: "127.0.0.1:0", pool: main\(more)}
+              web: {address: "127.0.0.1:0", pool: main, timeouts: {idle: \(idle)}}
             pools:
               main: {backends: ["\(backend.address)"]}
             """
         }
-        try await serve(yaml: yaml(), stopping: [backend]) { node in
+        try await serve(yaml: yaml(idle: "4m"), stopping: [backend]) { node in
             let alice = try node.client()
             #expect(try self.logIn(alice, as: "alice") == "alice")
-            try await node.reload(yaml(", timeouts: {idle: 50s}"))
+            try await node.reload(yaml(idle: "5m"))
             #expect(try alice.get().text == "alice")
         }
     }
