@@ -35,9 +35,13 @@ struct PoolHealthTests {
         let (health, other) = (Monitor(200), Monitor(200))
         let (near, far) = (try backend(health), try backend(other))
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
-        let pool = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
+        // The default would also leave the zone whenever a busy machine slows its backend down.
+        let pool =
+            "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
         try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
-            try await node.untilReady()
+            for backend in [near, far] {
+                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
+            }
             for _ in 0..<20 { #expect(try node.get().status == 200) }
             #expect(far.requests.allSatisfy { $0.target == "/health" })
             health.update { $0 = 503 }
@@ -66,9 +70,13 @@ struct PoolHealthTests {
         let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())
         let (near, far) = (try hanging(health, latch), try backend(other))
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
-        let pool = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
+        // The default would also leave the zone whenever a busy machine slows its backend down.
+        let pool =
+            "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
         try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
-            try await node.untilReady()
+            for backend in [near, far] {
+                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
+            }
             let (get, put, post) = (try node.client(), try node.client(), try node.client())
             try get.send(Request.get("/get"))
             try put.send(Request.with("PUT", "/put", body: "whole"))
@@ -89,9 +97,13 @@ struct PoolHealthTests {
         let (near, far) = (try hanging(health, latch), try backend(other))
         defer { latch.open() }
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
-        let pool = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
+        // The default would also leave the zone whenever a busy machine slows its backend down.
+        let pool =
+            "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
         try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
-            try await node.untilReady()
+            for backend in [near, far] {
+                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
+            }
             let client = try node.client()
             try client.send(Request.get("/get"))
             try await node.until("apus_backend_in_flight{pool=\"main\",backend=\"\(near.address)\"}", is: 1)
@@ -110,9 +122,13 @@ struct PoolHealthTests {
         let (near, far) = (try hanging(health, latch), try backend(other))
         defer { latch.open() }
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
-        let pool = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
+        // The default would also leave the zone whenever a busy machine slows its backend down.
+        let pool =
+            "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
         try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
-            try await node.untilReady()
+            for backend in [near, far] {
+                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
+            }
             let client = try node.client()
             try client.send(Request.get("/get"))
             try await node.until("apus_backend_in_flight{pool=\"main\",backend=\"\(near.address)\"}", is: 1)
