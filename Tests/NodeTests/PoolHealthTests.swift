@@ -30,18 +30,30 @@ struct PoolHealthTests {
         }
     }
 
+    /// The default `zone_routing` would also leave the zone whenever a busy machine slows its backend down.
+    private static let zonedPool =
+        "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
+
+    private func zoned(_ near: Backend, _ far: Backend) -> [String] {
+        ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
+    }
+
+    /// Runs `body` once both backends are up, since a node is ready as soon as either is.
+    private func serveZones(near: Backend, far: Backend, _ body: (RunningNode) async throws -> Void) async throws {
+        let text = yaml(zoned(near, far), pool: Self.zonedPool, node: ", zone: a")
+        try await serve(yaml: text, stopping: [near, far]) { node in
+            for backend in [near, far] {
+                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
+            }
+            try await body(node)
+        }
+    }
+
     @Test("backends in the local zone are preferred while they are up")
     func zones() async throws {
         let (health, other) = (Monitor(200), Monitor(200))
         let (near, far) = (try backend(health), try backend(other))
-        let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
-        // The default would also leave the zone whenever a busy machine slows its backend down.
-        let pool =
-            "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
-        try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
-            for backend in [near, far] {
-                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
-            }
+        try await serveZones(near: near, far: far) { node in
             for _ in 0..<20 { #expect(try node.get().status == 200) }
             #expect(far.requests.allSatisfy { $0.target == "/health" })
             health.update { $0 = 503 }
@@ -69,14 +81,7 @@ struct PoolHealthTests {
     func downWhileWaiting() async throws {
         let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())
         let (near, far) = (try hanging(health, latch), try backend(other))
-        let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
-        // The default would also leave the zone whenever a busy machine slows its backend down.
-        let pool =
-            "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
-        try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
-            for backend in [near, far] {
-                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
-            }
+        try await serveZones(near: near, far: far) { node in
             let (get, put, post) = (try node.client(), try node.client(), try node.client())
             try get.send(Request.get("/get"))
             try put.send(Request.with("PUT", "/put", body: "whole"))
@@ -96,19 +101,12 @@ struct PoolHealthTests {
         let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())
         let (near, far) = (try hanging(health, latch), try backend(other))
         defer { latch.open() }
-        let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
-        // The default would also leave the zone whenever a busy machine slows its backend down.
-        let pool =
-            "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
-        try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
-            for backend in [near, far] {
-                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
-            }
+        try await serveZones(near: near, far: far) { node in
             let client = try node.client()
             try client.send(Request.get("/get"))
             try await node.until("apus_backend_in_flight{pool=\"main\",backend=\"\(near.address)\"}", is: 1)
-            let next = "\(pool)\n    keepalive: 3"
-            try await node.reload(yaml(list.reversed(), pool: next, node: ", zone: a"))
+            let next = "\(Self.zonedPool)\n    keepalive: 3"
+            try await node.reload(yaml(zoned(near, far).reversed(), pool: next, node: ", zone: a"))
             health.update { $0 = 503 }
             #expect(try client.response().text == "ok")
             // The request is counted in the reported metrics.
@@ -121,14 +119,7 @@ struct PoolHealthTests {
         let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())
         let (near, far) = (try hanging(health, latch), try backend(other))
         defer { latch.open() }
-        let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
-        // The default would also leave the zone whenever a busy machine slows its backend down.
-        let pool =
-            "zone_routing: local\n    health_check: {path: /health, interval: 50ms, timeout: 60s, unhealthy_threshold: 1}"
-        try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
-            for backend in [near, far] {
-                try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 1)
-            }
+        try await serveZones(near: near, far: far) { node in
             let client = try node.client()
             try client.send(Request.get("/get"))
             try await node.until("apus_backend_in_flight{pool=\"main\",backend=\"\(near.address)\"}", is: 1)
