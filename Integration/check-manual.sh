@@ -71,7 +71,7 @@ check_problems() {
     expect "apus status leads with the rejected reload" status_begins_with 'warning: * rejected the last reload*unknown'
     example README.md yaml | sed -e /health_check/d -e 's/:800\([12]\)/:900\1/g' >apus.yaml
     expect "a reload is applied" apus reload
-    expect "apus status no longer lists the rejected one" status_begins_with Node
+    expect "apus status no longer lists the rejected one" wait_until 20 status_begins_with Node
     expect_status "a request to backends that refuse connections fails" 502 http://127.0.0.1:8080/tiny
     expect "apus status leads with the failures" wait_until 20 status_begins_with 'error: *web*connection refused'
 }
