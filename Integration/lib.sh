@@ -262,8 +262,8 @@ require_quic_packages() {
 
 # Lets the compiler find QUIC libraries outside the system's directories. SwiftPM asks pkg-config only for the other libraries.
 export_quic_paths() {
-    local name names=("${APUS_QUIC_LIBRARIES[@]#*:}")
-    for name in "${names[@]%:*}"; do
+    local name quic_modules=("${APUS_QUIC_LIBRARIES[@]#*:}")
+    for name in "${quic_modules[@]%:*}"; do
         if [[ $(pkg-config --variable=prefix "$name") == /usr ]]; then continue; fi
         CPATH=$(pkg-config --variable=includedir "$name")${CPATH:+:$CPATH}
         LIBRARY_PATH=$(pkg-config --variable=libdir "$name")${LIBRARY_PATH:+:$LIBRARY_PATH}
