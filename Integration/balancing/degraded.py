@@ -2,14 +2,13 @@
 
 import argparse
 import asyncio
-import signal
-import sys
 from dataclasses import dataclass, replace
 from statistics import fmean, median
 
 from envoy import EnvoyGroup, http_filter
 from faults import Fault, run_fault
-from proxies import BASELINE, BenchmarkError, ProxyGroup, Setup, Tuning
+from proxies import BASELINE, ProxyGroup, Setup, Tuning
+from runner import run_benchmark
 from traffic import Sample
 from workloads import ServiceTime, Workload
 
@@ -88,10 +87,4 @@ async def compare(seeds: int) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser("bench.sh --degraded", description=__doc__)
     parser.add_argument("--seeds", type=int, choices=range(1, 10), default=3, help="number of concurrent runs; default: %(default)s")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        asyncio.run(compare(parser.parse_args().seeds))
-    except (BenchmarkError, OSError) as error:
-        sys.exit(f"error: {error}")
-    except KeyboardInterrupt:
-        sys.exit(130)
+    run_benchmark(compare(parser.parse_args().seeds))

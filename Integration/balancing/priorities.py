@@ -2,13 +2,12 @@
 
 import argparse
 import asyncio
-import signal
-import sys
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from statistics import fmean, median, quantiles
 
-from proxies import BASELINE, BenchmarkError, ProxyGroup, Setup, Tuning
+from proxies import BASELINE, ProxyGroup, Setup, Tuning
+from runner import run_benchmark
 from traffic import WARM_UP_SECONDS, Backend, Client, Sample, listen, replay
 from workloads import Arrival, ServiceTime, Workload
 
@@ -86,10 +85,4 @@ async def compare(seeds: int) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser("bench.sh --priorities", description=__doc__)
     parser.add_argument("--seeds", type=int, choices=range(1, 10), default=2, help="number of runs; default: %(default)s")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        asyncio.run(compare(parser.parse_args().seeds))
-    except (BenchmarkError, OSError) as error:
-        sys.exit(f"error: {error}")
-    except KeyboardInterrupt:
-        sys.exit(130)
+    run_benchmark(compare(parser.parse_args().seeds))
