@@ -1,5 +1,5 @@
 import ApusConfiguration
-import Balancing
+package import Balancing
 import Base
 import Gossip
 import Health
@@ -93,6 +93,9 @@ extension PoolSupervisor {
             self.log(backendIndex: index, "backend gets less traffic: it fails more than the others", [:])
         }
     }
+
+    /// Returns the facts behind a backend's share, or nil unless it fails more than the others.
+    package func failureEvidence(ofBackend index: Int) -> FailureEvidence? { self.weigher?.evidence(ofBackend: index) }
 
     /// Forgets the failures of a backend that has probably restarted.
     func forgetFailures(ofBackend index: Int) {

@@ -21,6 +21,7 @@ struct BackendHistory: Sendable {
     var tierTimes: ResponseTimes = ResponseTimes()
     var baseline: PoolWeigher.Baseline?
     var rating: BackendRating = BackendRating()
+    var trafficReason: FailureEvidence.TrafficReason = .probing
     /// Whether traffic had been moved for some time when the backend was last healthy.
     var hasTakenMovedTraffic: Bool = false
     /// The mean number of requests that await a response head, on all nodes.

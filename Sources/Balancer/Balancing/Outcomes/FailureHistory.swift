@@ -31,6 +31,9 @@ struct FailureHistory: Sendable {
         )
     }
 
+    /// The success rate from which the factor follows, or 1 if the backend is not demoted.
+    var decisiveSuccessRate: Double { relativeSuccess == nil ? 1 : 1 - latest.value }
+
     /// Whether the backend has failed nearly all of its latest requests, including the last.
     var isFailing: Bool { relativeSuccess ?? 1 < Self.minSuccessRate && streakChance == 1 }
 

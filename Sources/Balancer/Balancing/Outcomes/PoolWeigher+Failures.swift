@@ -47,6 +47,10 @@ extension PoolWeigher {
             if history.failureFactor < 1 {
                 let others: Double = max(0, Double(totalWeight) / Double(max(1, backends[index].weight)) - 1)
                 histories[index].rating = rating(ofDemoted: history, others: others, under: conditions)
+                histories[index].trafficReason =
+                    overload.relief > history.failureFactor
+                    ? overload.byTimes > overload.byFailures ? .othersSlow : .othersLosing
+                    : history.isFailing ? .probing : .partlyServing
             } else if overload.relief < maxRestrainedRelief(failsFast: true),
                 hasDemoted[backends[index].zoneRank]
                     ? history.isUnproductive || !history.hasSuccesses : history.isUnproductive && settings.comparesLoad

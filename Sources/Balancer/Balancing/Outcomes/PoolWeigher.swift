@@ -102,6 +102,18 @@ package struct PoolWeigher: Sendable {
         if backends.indices.contains(index), backends[index].load === load { histories[index].forgetFailures() }
     }
 
+    /// Returns the facts behind a backend's share, or nil unless it fails more than the others.
+    package func evidence(ofBackend index: Int) -> FailureEvidence? {
+        guard histories.indices.contains(index), histories[index].failureFactor < 1 else { return nil }
+        let history: BackendHistory = histories[index]
+        let reason: FailureEvidence.TrafficReason =
+            history.rating.failureFactor < 1 ? history.trafficReason : .noHealthyBackend
+        return FailureEvidence(
+            failureRate: 1 - history.errors.decisiveSuccessRate * history.losses.decisiveSuccessRate,
+            trafficReason: backends[index].acceptsWork ? reason : nil
+        )
+    }
+
     /// Applies the recorded outcomes, and returns whether a rating or a spill changed.
     package mutating func update(under conditions: Conditions, now: Duration) -> Bool {
         let seconds: Double = max(0, (now - updatedAt) / .seconds(1))
