@@ -11,8 +11,13 @@ import Testing
         var entry = ActiveReport.Entry()
         (entry.pool, entry.isClear, entry.votes) = ("db", true, [.init(a, .down), .init(b, .up)])
         entry.choice = ActiveChoice(b, replacing: first, reason: .drained, decider: "lb-2", unixMilliseconds: 1 << 41)
+        (entry.signature, entry.formerNames, entry.failsBack) = (1 << 63, ["database"], true)
+        (entry.quorum, entry.claim, entry.isFenced) = (2, "10.0.0.2:1", true)
+        entry.side = .init(partners: ["lb-2"], since: 1 << 40, isServing: true, hostCount: 2)
         var report = ActiveReport()
         (report.sender, report.sequence, report.entries) = (.init(name: "lb-1", epoch: 1 << 40), 300, [entry, .init()])
+        (report.host, report.isVoter, report.missing, report.confirmed) = ("h", true, ["lb-3"], ["db"])
+        report.relayed = [.init(bytes: [1, 2], ageMilliseconds: 300)]
         return report
     }
 

@@ -12,6 +12,8 @@ package enum Release: String, Sendable, CaseIterable {
     case ca20b52c
     /// Version 0.2.0, the first release with `single_active` and protocol 9.
     case ace5b3de
+    /// Version 0.3.0, the first release with quorums, queue priorities and protocol 10.
+    case r186ca88e = "186ca88e"
 
     /// The release that is being recorded: tests write its files before they read them.
     private static let recorded = ProcessInfo.processInfo.environment["APUS_RECORD"]
