@@ -26,6 +26,8 @@ struct ActiveNetwork {
         var checks: [String: ActiveStateMachine.CheckCounts] = [:]
         /// The leases of the open sessions, by server.
         var sessions: [String: ActiveLease] = [:]
+        /// Whether clients stay until the node closes their sessions.
+        var hasLongSessions = false
 
         var status: ActiveStateMachine.Status { pool.flatMap { machine.pools[$0] } ?? ActiveStateMachine.Status() }
         var isAwake: Bool { isRunning && !isPaused }
@@ -44,6 +46,7 @@ struct ActiveNetwork {
     var nodes: [Node]
     var states: [String: BackendState] = ["a": .up, "b": .up, "c": .up]
     var failsBack = false
+    var drainTime = Duration.seconds(2)
     /// The pairs of nodes of which the first cannot connect to the second, although gossip shows both alive.
     var blockedLinks: Set<[Int]> = []
     /// The pairs of nodes of which the first gets no responses to requests that the second has handled.
@@ -154,7 +157,7 @@ struct ActiveNetwork {
             pool: node.pool ?? "",
             votes: votes,
             failsBack: failsBack,
-            drainTime: .seconds(2)
+            drainTime: drainTime
         )
         (input.stored, input.checks, input.quorum, input.signature) = (
             node.stored, node.checks, node.quorum, node.signature
@@ -163,7 +166,7 @@ struct ActiveNetwork {
         guard gate.target != nil else { return input }
         let kept = node.sessions.filter { $0.key == gate.target?.server && gate.phase != .fenced }
         if kept == node.sessions { input.onlyBackend = gate.target }
-        if gate.phase != .draining || random.nextIntBelow(20) == 0 { node.sessions = kept }
+        if gate.phase != .draining || random.nextIntBelow(20) == 0 && !node.hasLongSessions { node.sessions = kept }
         return input
     }
 

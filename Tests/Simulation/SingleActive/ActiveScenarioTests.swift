@@ -160,6 +160,37 @@ struct ActiveScenarioTests {
         #expect(network.writers == ["", "b", "b"] && network.overlaps == 0)
     }
 
+    /// Returns a cluster ten seconds into a planned switch, which waits for a session at node 0.
+    private func longSwitch(seed: UInt64) -> ActiveNetwork {
+        var network = cluster(quorum: 2, seed: seed)
+        (network.drainTime, network.nodes[0].hasLongSessions, network.states["a"]) = (.seconds(25), true, .draining)
+        network.advance(100)
+        return network
+    }
+
+    @Test(arguments: ["nothing", "restart", "crash"], seeds)
+    func a_long_planned_switch_fences_nobody(event: String, seed: UInt64) {
+        var network = longSwitch(seed: seed)
+        #expect(network.writers[0] == "a")
+        if event == "restart" { network.restart(2) }
+        if event == "crash" { network.stop(0) }
+        var fencedTicks = 0
+        for _ in 0..<220 {
+            network.advance(1)
+            fencedTicks += network.nodes.count { $0.status.gate.phase == .fenced }
+        }
+        #expect(fencedTicks == 0 && network.overlaps == 0 && network.writers[1...] == ["b", "b"])
+    }
+
+    @Test(arguments: [0, 1]) func a_node_that_is_cut_off_during_a_long_switch_is_fenced(node: Int) {
+        var network = longSwitch(seed: 1)
+        network.cutOff([node])
+        network.advance(60)
+        #expect(network.nodes[node].status.gate.phase == .fenced)
+        network.advance(160)
+        #expect(network.writers[2] == "b" && network.overlaps == 0)
+    }
+
     @Test func a_second_voter_is_reported_but_a_successor_is_not() {
         var network = cluster([0, 0, 1, 2], quorum: 2)
         var warnings: Set<String> = []

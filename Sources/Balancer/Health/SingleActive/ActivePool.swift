@@ -137,6 +137,7 @@ struct ActivePool: Sendable {
         if claim.server != server, entry.isClear || entry.quorum == nil {
             claim.move(to: server, endsLease: entry.quorum != nil, in: view)
         }
+        claim.waitForDrainingMembers(in: view)
         (entry.claim, status.gate.lease) = (claim.server, claim.server == server ? claim.lease : nil)
         for other in view.others { voter.observe(claim: other.entry.claim, of: other.member, sequence: other.sequence) }
         // The node's own report is never out of order.

@@ -7,18 +7,19 @@ struct ActiveClaim: Sendable {
 
     private(set) var server: String?
     private(set) var lease: ActiveLease = ActiveLease()
-    private var startedAt: Duration
+    /// Since when no member is known to use a lease for another server.
+    private var uncontestedSince: Duration
     /// The sequence number of the first report with this claim.
     private var firstSequence: UInt64 = .max
     private var expiryByHost: [String: Duration] = [:]
     private var wasValid: Bool = false
 
-    init(now: Duration) { startedAt = now }
+    init(now: Duration) { uncontestedSince = now }
 
     /// Returns the confirmations and claims another server.
     mutating func move(to server: String?, endsLease: Bool, in view: ActiveView) {
         if endsLease { exchange(&lease, with: ActiveLease()).setEnd(.zero) }
-        (self.server, startedAt, firstSequence) = (server, view.now, view.nextSequence)
+        (self.server, uncontestedSince, firstSequence) = (server, view.now, view.nextSequence)
         (expiryByHost, wasValid) = ([:], false)
     }
 
@@ -39,8 +40,18 @@ struct ActiveClaim: Sendable {
 
     var hostCount: Int { expiryByHost.count }
 
-    /// Whether the claim is so new that voters may still be waiting for earlier leases to expire.
-    func isPending(now: Duration) -> Bool { !wasValid && now - startedAt < ActiveVoter.leaseTime + ActivePeer.timeout }
+    /// Restarts the wait for confirmations if a member still has sessions on another server, whose lease binds the voters.
+    mutating func waitForDrainingMembers(in view: ActiveView) {
+        let isContested: Bool = view.others.contains {
+            $0.isRecent && !$0.entry.isClear && $0.entry.claim != nil && $0.entry.claim != server
+        }
+        if isContested { uncontestedSince = view.now }
+    }
+
+    /// Whether voters may still be waiting for earlier leases to end.
+    func isPending(now: Duration) -> Bool {
+        !wasValid && now - uncontestedSince < ActiveVoter.leaseTime + ActivePeer.timeout
+    }
 }
 
 /// A host's vote in one pool, which confirms one server at a time.
