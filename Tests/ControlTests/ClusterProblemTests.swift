@@ -87,6 +87,24 @@ struct ClusterProblemTests {
         #expect(overview.findProblems().map { [$0.kind, $0.pool] } == [["backend_failing", "api"]])
     }
 
+    @Test("statistics alone do not show that a member lacks single_active")
+    func missingSetting() {
+        var total = overview()
+        total.report.pools[0].active = ActiveBackendReport()
+        total.report.pools[0].active?.nonparticipants = ["lb-3"]
+        for member in ["lb-2", "lb-3"] { total.report.add(overview().report, fromMember: member) }
+        #expect(lines(total) == ["error: lb-3 (not enabled) may not be using the active backend of api"])
+    }
+
+    @Test("a quorum without a spare host is a warning", arguments: ["redundant", "no_spare_host"])
+    func spareHost(quorum: String) {
+        var overview = overview()
+        (overview.cluster, overview.report.pools[0].active) = (ClusterStatus(), ActiveBackendReport())
+        overview.report.pools[0].active?.quorum = quorum
+        let warning = "warning: the quorum of api has no spare host: restarting or losing a voter closes all sessions"
+        #expect(lines(overview) == (quorum == "redundant" ? [] : [warning]))
+    }
+
     @Test("a pool without a usable backend says why each is unused")
     func unused() {
         var overview = overview([.up, .draining])

@@ -41,6 +41,10 @@ extension NodeMetricCatalog {
             "apus_pool_active_disagreements",
             "Members that may not be using the active backend."
         ) { $0.active?.disagreements.count }
-        return MetricFamily.makeFamilies([choice], chosen) + MetricFamily.makeFamilies([disagreements], pools)
+        let quorum: MetricDefinition<PoolReport> = .gauge(
+            "apus_pool_quorum_lost",
+            "1 while the node rejects clients because it has no quorum."
+        ) { $0.active?.quorum.map { $0 == ActiveBackendReport.Quorum.lost.rawValue ? 1 : 0 } }
+        return MetricFamily.makeFamilies([choice], chosen) + MetricFamily.makeFamilies([disagreements, quorum], pools)
     }
 }

@@ -1,5 +1,12 @@
 /// The chosen backend of a `single_active` pool, as one node sees it.
 package struct ActiveBackendReport: Sendable, Equatable, Codable {
+    package enum Quorum: String, Sendable {
+        case redundant
+        /// Losing or restarting one more voter closes all sessions.
+        case noSpareHost = "no_spare_host"
+        case lost
+    }
+
     /// The backend's name, or nil before the first choice.
     package var backend: String?
     /// Why the previous backend was replaced, such as `failed`.
@@ -10,6 +17,10 @@ package struct ActiveBackendReport: Sendable, Equatable, Codable {
     package var isSwitching: Bool = false
     /// Why members may not be using the backend, by member name.
     package var disagreements: [String: String] = [:]
+    /// The raw value of a ``Quorum``, or nil if the pool has no such setting.
+    package var quorum: String?
+    /// The members that currently report no such `single_active` pool; not part of the JSON.
+    package var nonparticipants: [String] = []
     /// Why the node has no quorum, and the settings that may allow two writers.
     package var warnings: [String] {
         get { nonemptyWarnings ?? [] }
@@ -18,7 +29,7 @@ package struct ActiveBackendReport: Sendable, Equatable, Codable {
     private var nonemptyWarnings: [String]?
 
     private enum CodingKeys: String, CodingKey {
-        case backend, reason, decider = "decided_by", isSwitching = "switching", disagreements
+        case backend, reason, decider = "decided_by", isSwitching = "switching", disagreements, quorum
         case nonemptyWarnings = "warnings"
     }
 

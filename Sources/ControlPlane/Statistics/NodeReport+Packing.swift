@@ -39,6 +39,8 @@ extension ActiveBackendReport: BinaryPackable {
         packer.packStrings(&reasons)
         disagreements = Dictionary(zip(members, reasons)) { $1 }
         packer.packStrings(&warnings)
+        packer.packString(&quorum)
+        packer.packStrings(&nonparticipants)
     }
 }
 

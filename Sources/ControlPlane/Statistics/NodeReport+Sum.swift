@@ -53,7 +53,10 @@ extension NodeReport {
 
 extension PoolReport {
     fileprivate mutating func add(_ other: PoolReport, fromMember member: String) {
-        if other.active == nil, active?.disagreements[member] == nil { active?.disagreements[member] = "not_enabled" }
+        // A member's statistics may predate its setting, so its current report must lack the pool too.
+        if other.active == nil, active?.nonparticipants.contains(member) == true, active?.disagreements[member] == nil {
+            active?.disagreements[member] = "not_enabled"
+        }
         queuedRequestCount &+= other.queuedRequestCount
         traffic += other.traffic
         merge(&backends, other.backends, by: \.name) { own, new in

@@ -191,6 +191,32 @@ struct ActiveScenarioTests {
         #expect(network.writers[2] == "b" && network.overlaps == 0)
     }
 
+    @Test func a_host_is_spare_only_while_it_votes() {
+        var network = cluster([0, 0, 1, 2], quorum: 2)
+        func spareHosts(during ticks: Int) -> Set<Int?> {
+            Set(
+                (0..<ticks).map { _ in
+                    network.advance(1)
+                    return network.nodes[1].status.spareHosts
+                }
+            )
+        }
+        #expect(spareHosts(during: 60) == [1])
+        network.stop(3)
+        network.advance(60)
+        network.restart(3)
+        #expect(spareHosts(during: 45) == [0])
+        network.advance(40)
+        #expect(spareHosts(during: 10) == [1])
+    }
+
+    @Test func only_a_report_shows_that_a_member_lacks_the_pool() {
+        var network = cluster()
+        (network.nodes[1].pool, network.nodes[2].isPaused) = (nil, true)
+        network.advance(40)
+        #expect(network.nodes[0].status.nonparticipants == ["n1"])
+    }
+
     @Test func a_second_voter_is_reported_but_a_successor_is_not() {
         var network = cluster([0, 0, 1, 2], quorum: 2)
         var warnings: Set<String> = []

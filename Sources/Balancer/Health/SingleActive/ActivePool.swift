@@ -50,6 +50,8 @@ struct ActivePool: Sendable {
         (status.choice, status.formerNames) = (entry.choice, entry.formerNames)
         status.disagreements = status.gate.phase == .open || entry.isFenced ? view.disagreements(with: entry) : [:]
         status.warnings = view.addressWarnings(for: entry) + view.warnings(quorum: entry.quorum)
+        status.nonparticipants = view.nonparticipants
+        status.spareHosts = entry.quorum.map { max(0, view.votingHostCount - $0) }
         status.missingQuorum = entry.quorum.flatMap {
             entry.isFenced ? "no quorum: \(claim.hostCount) of the required \($0) hosts confirm the backend" : nil
         }

@@ -41,6 +41,10 @@ package struct ActiveStateMachine: Sendable {
         package var disagreements: [String: String] = [:]
         /// Why the gate is fenced, or nil if it is not.
         package internal(set) var missingQuorum: String?
+        /// How many voting hosts exceed the quorum, or nil if the pool has none.
+        package internal(set) var spareHosts: Int?
+        /// The members that report no such `single_active` pool.
+        package internal(set) var nonparticipants: [String] = []
         /// The settings that may allow two writers.
         package internal(set) var warnings: [String] = []
         /// The pool's earlier names, under which sessions may still be open.
@@ -227,9 +231,13 @@ package struct ActiveStateMachine: Sendable {
                     entry: entry,
                     sequence: other.sequence,
                     isVoter: other.isVoter && peer.failingSince == nil,
+                    canConfirm: other.isVoter && !peer.isFailing,
                     isRecent: !peer.isQuiet(interval: interval, now: now)
                 )
             }
+            view.nonparticipants = reachable.compactMap { member, peer in
+                peer.report != nil && peer.report?.entry(for: local, among: states.keys) == nil ? member.name : nil
+            }.sorted()
             states[input.pool]?.advance(input, in: view)
         }
     }

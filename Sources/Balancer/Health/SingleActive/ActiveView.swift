@@ -6,7 +6,10 @@ struct ActiveView {
         let host: String
         let entry: ActiveReport.Entry
         let sequence: UInt64
+        /// Whether the member votes for its host and has responded to the last request.
         let isVoter: Bool
+        /// Whether the member votes for its host and is reachable without a relay, even if some requests are lost.
+        let canConfirm: Bool
         /// Whether the member's report arrived lately, and not before a pause of this node.
         let isRecent: Bool
     }
@@ -28,9 +31,12 @@ struct ActiveView {
     let hasPeers: Bool
     /// The other members, oldest first.
     var others: [Other] = []
+    /// The names of the reachable members whose reports lack the pool.
+    var nonparticipants: [String] = []
 
     var knownHostCount: Int { Set(hosts.values).count }
     var reachableHostCount: Int { Set(others.map(\.host) + [host]).count }
+    var votingHostCount: Int { Set(others.filter(\.canConfirm).map(\.host) + (isVoter ? [host] : [])).count }
     var hasMajority: Bool { reachableHostCount * 2 > knownHostCount }
     /// Whether this node may be the one that has lost its network.
     var isIsolated: Bool { !hosts.isEmpty && (others.isEmpty || !hasMajority) }

@@ -15,6 +15,7 @@ extension ClusterOverview {
         var found: [ClusterProblem] = report.reloadFailures.map { warning(.reload, for: $0.sourceName, $0.text) }
         found += report.pools.compactMap { $0.healthProblem(isNoNodeReady: isNoNodeReady) }
         found += report.pools.compactMap(\.activeBackendProblem)
+        if cluster != nil { found += report.pools.compactMap(\.spareHostProblem) }
         found += report.pools.compactMap(\.backendListProblem)
         found += members.compactMap { member in
             condition(of: member, ignoresReadiness: isNoNodeReady).map { warning($0.kind, for: member.name, $0.text) }

@@ -13,6 +13,7 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         case backendFailing = "backend_failing"
         case backendDown = "backend_down"
         case activeBackend = "active_backend"
+        case noSpareHost = "no_spare_host"
         case backendList = "backend_list"
         case reload = "reload"
         case memberLost = "member_lost"

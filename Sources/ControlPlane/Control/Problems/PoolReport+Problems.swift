@@ -53,6 +53,13 @@ extension PoolReport {
         return ClusterProblem(.error, .activeBackend, [names, " may not be using the active backend of ", pool])
     }
 
+    /// Warns that the quorum of a `single_active` pool needs every host that still votes.
+    var spareHostProblem: ClusterProblem? {
+        guard active?.quorum == ActiveBackendReport.Quorum.noSpareHost.rawValue else { return nil }
+        let text: Part = " has no spare host: restarting or losing a voter closes all sessions"
+        return ClusterProblem(.warning, .noSpareHost, ["the quorum of ", pool, text])
+    }
+
     /// Names a service discovery source whose last lookup failed or found nothing.
     var backendListProblem: ClusterProblem? {
         guard let source = discoverySources?.first(where: { $0.state == "held" || $0.state == "missing" }) else {

@@ -103,7 +103,11 @@ extension ActiveBackendReport {
         self.init()
         (self.backend, self.reason) = (status.gate.backend, status.choice?.reason.rawValue)
         (self.decider, self.isSwitching) = (status.choice?.decider, status.gate.isSwitching)
-        self.disagreements = status.disagreements
+        (self.disagreements, self.nonparticipants) = (status.disagreements, status.nonparticipants)
+        let quorum: Quorum? = status.spareHosts.map {
+            status.missingQuorum != nil ? .lost : $0 == 0 ? .noSpareHost : .redundant
+        }
+        self.quorum = quorum?.rawValue
         self.warnings = [status.missingQuorum].compactMap(\.self) + status.warnings
     }
 }

@@ -46,7 +46,9 @@ extension ProxyServer {
             self.removedBackendHealthCheckCounts = supervisor.removedBackendCheckCounts
             self.remoteInFlightByBackend = self.backends.indices.map(supervisor.remoteInFlightCount)
             self.zones = supervisor.zoneStatuses
-            self.active = supervisor.activeStatus.map { ActiveBackendReport($0) }
+            self.active =
+                supervisor.activeStatus.map { ActiveBackendReport($0) }
+                ?? (self.isSingleActive ? ActiveBackendReport() : nil)
             let now = supervisor.now()
             self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor(ofBackend: $0, now: now) }
             self.removedBackends = supervisor.removedBackends.filter {
