@@ -106,6 +106,8 @@ expect_alert() {
     expect "$1: $2" wait_until 20 is_raised "$2"
 }
 
+expect "a lost quorum and two active backends are critical" promtool test rules "$SUPPORT/cluster-alerts.yaml"
+
 BACKEND_LINES='location = /broken { return 500; } location = /slow { limit_rate 10; } location = /role { return 200; }'
 start_backend steady
 STEADY=127.0.0.1:$PORT

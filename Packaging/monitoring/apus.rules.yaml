@@ -27,6 +27,24 @@ groups:
         annotations:
           summary: "{{ $labels.pool }} has no backend that can be used at {{ $labels.instance }}"
           description: "Clients get status 503. `apus pools` says why, and `apus overrides` lists the active overrides."
+      - alert: ApusQuorumLost
+        expr: apus_pool_quorum_lost == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.pool }} has no quorum at {{ $labels.instance }}"
+          description: "The node rejects all clients of the pool. `apus status` there names the missing members."
+      - alert: ApusMultipleActiveBackends
+        # Only Prometheus sees both sides of a partition. A node without a quorum writes to no backend.
+        # If one job scrapes several clusters, add the label that tells them apart to both `by` lists.
+        expr: >-
+          count by (job, pool) (count by (job, pool, backend) (
+          apus_pool_active_backend == 1 unless on (job, instance, pool) apus_pool_quorum_lost == 1)) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.pool }} has {{ $value }} active backends"
+          description: "Nodes may be writing to different servers. `apus status` on each node shows its choice."
       - alert: ApusListOutdated
         expr: apus_source_current == 0
         for: 5m
