@@ -6,7 +6,9 @@ enum InboundBodyFraming: Equatable {
     /// Content-Length is known, and this many bytes remain.
     case length(UInt64)
     /// Chunked encoding: each buffer of received body data becomes one chunk.
-    case chunked
+    ///
+    /// `remaining` is the rest of a Content-Length that is checked but not forwarded.
+    case chunked(remaining: UInt64?)
     /// The stream is a tunnel, such as a WebSocket, whose bytes are forwarded unchanged.
     case tunnel
 
@@ -26,7 +28,11 @@ enum InboundBodyFraming: Equatable {
             self = .length(left - UInt64(data.count))
             delegate.bufferInbound(data)
         case .tunnel: delegate.bufferInbound(data)
-        case .chunked:
+        case .chunked(let left):
+            if let left {
+                guard left >= UInt64(data.count) else { throw .malformedLength }
+                self = .chunked(remaining: left - UInt64(data.count))
+            }
             withUnsafeTemporaryAllocation(byteCount: ChunkSizeLine.maxLength, alignment: 1) { line in
                 let count = ChunkSizeLine.write(UInt64(data.count), into: line)
                 delegate.bufferInbound(UnsafeRawBufferPointer(rebasing: line[..<count]))
@@ -49,7 +55,8 @@ enum InboundBodyFraming: Equatable {
         if case .length(let left) = framing, left > 0 { throw .malformedLength }
         // A tunnel carries nothing but data (RFC 9113 section 8.5).
         guard framing != .tunnel || trailers == nil else { throw .sectionInTunnel }
-        guard framing == .chunked else { return }
+        guard case .chunked(let left) = framing else { return }
+        guard left ?? 0 == 0 else { throw .malformedLength }
         delegate.bufferInbound(UnsafeRawBufferPointer("0\r\n"))
         if let trailers { delegate.bufferInbound(trailers) }
         delegate.bufferInbound(UnsafeRawBufferPointer("\r\n"))

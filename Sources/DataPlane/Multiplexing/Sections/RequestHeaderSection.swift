@@ -206,7 +206,7 @@ final class RequestHeaderSection: HeaderSection {
             }
             self.headBuffer.appendContentLength(contentLength)
         } else if !endsStream {
-            self.metadata.body = .chunked
+            self.metadata.body = .chunked(remaining: nil)
             self.headBuffer.append("Transfer-Encoding: chunked\r\n")
         } else if self.methodImpliesBody {
             self.headBuffer.append("Content-Length: 0\r\n")

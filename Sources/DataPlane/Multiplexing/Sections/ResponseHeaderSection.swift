@@ -103,7 +103,7 @@ final class ResponseHeaderSection: HeaderSection {
             self.headBuffer.appendContentLength(contentLength)
         } else {
             // Use chunked encoding, the only HTTP/1.1 framing that can carry trailers such as gRPC's status.
-            body = .chunked
+            body = .chunked(remaining: self.contentLength)
             self.headBuffer.append("Transfer-Encoding: chunked\r\n")
         }
         // An HTTP/2 stream carries only one response, so its HTTP/1.1 form must not allow keep-alive.

@@ -251,6 +251,11 @@ package class MultiplexedHTTPStream {
         self.inboundState == .complete || (self.inboundState == .body && self.inboundBodyFraming.isComplete)
     }
 
+    /// Whether more data followed a body that had reached its Content-Length, and so looks complete to the delegate.
+    package var hasExcessBody: Bool {
+        self.inboundBodyFraming == .length(0) && self.violation?.rule == .malformedLength
+    }
+
     /// Whether the inbound message has ended.
     package var isInboundMessageComplete: Bool { self.inboundState == .complete }
 

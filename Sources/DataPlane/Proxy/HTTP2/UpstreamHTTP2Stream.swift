@@ -28,7 +28,8 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
             (self.delegate as? UpstreamConnection)?.setNeverIndexedHeaders(self.stream.sensitiveHeaderNames)
             (self.delegate as? ConnectionRelay)?.add(.neverIndexed(self.stream.sensitiveHeaderNames))
         }
-        // Deliver the response data received before the error.
+        // Deliver the response data received before the error, unless it would complete a malformed response.
+        if events.contains(.malformed), self.stream.hasExcessBody { self.discardInput() }
         super.streamChanged(events.subtracting(.closed))
         if events.contains(.malformed), let failure = self.stream.violation {
             self.fail(.malformed(InvalidResponseError(failure.rule.message, header: failure.field)))
