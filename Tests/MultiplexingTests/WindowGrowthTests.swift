@@ -59,7 +59,7 @@ struct WindowGrowthTests {
     func growth(isBackend: Bool) {
         let sender = Sender(isBackend: isBackend, budget: self.budget)
         for (usage, reserved) in [(0.1, 2 << 20), (0.85, 0), (0.1, 2 << 20)] {
-            self.budget.update(memoryLimit: 64 << 20, usedFraction: usage)
+            self.budget.update(memoryLimit: 64 << 20, room: Int((0.8 - usage) * Double(64 << 20)))
             sender.run(rounds: 4)
             #expect(sender.credit == 262_144 + reserved && self.budget.reservedBytes == reserved)
         }

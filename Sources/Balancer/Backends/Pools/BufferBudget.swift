@@ -17,6 +17,8 @@ package final class BufferBudget: Sendable {
     package let unrouted: Share = Share()
     private let total: Atomic<Int> = Atomic(0)
     private let limit: Atomic<Int> = Atomic(.max)
+    /// The bytes that the node's free memory allows, which may be more or less than the limit.
+    private let grant: Atomic<Int> = Atomic(.max)
 
     package init() {}
 
@@ -29,6 +31,18 @@ package final class BufferBudget: Sendable {
 
     package func setLimit(_ bytes: Int) { self.limit.store(bytes, ordering: .relaxed) }
 
+    package func setGrant(_ bytes: Int) { self.grant.store(bytes, ordering: .relaxed) }
+
+    /// Whether more is buffered than the node's free memory allows.
+    package var exceedsGrant: Bool { self.bufferedBytes > self.grant.load(ordering: .relaxed) }
+
+    /// Whether a pool may take memory that it can do without, for which both the limit and the grant must have room.
+    package func hasOptionalRoom(for share: Share) -> Bool {
+        let limit: Int = min(self.limit.load(ordering: .relaxed), self.grant.load(ordering: .relaxed))
+        return Self.allowsGrowth(held: share.bytes, free: limit - self.bufferedBytes)
+    }
+
+    /// Whether a pool may take memory without which a request would fail.
     package func hasRoom(for share: Share) -> Bool {
         Self.allowsGrowth(held: share.bytes, free: self.limit.load(ordering: .relaxed) - self.bufferedBytes)
     }

@@ -5,26 +5,23 @@ import Synchronization
 /// Shared by all event loops.
 package final class ReceiveWindowBudget: Sendable {
     /// The node's memory limit is divided by this to get the total budget for receive windows.
-    ///
-    /// Actual memory use can reach four times the budget: a stalled stream holds up to two windows of data, in buffers
-    /// that may be half empty.
     private static let memoryLimitToBudgetRatio = 16
-    /// The fraction of the node's memory limit at which receive windows shrink, before the node has to reject
-    /// connections.
-    private static let maxMemoryUsageFraction = 0.8
+    /// The memory that one byte of the budget can take: a stalled stream holds up to two windows of data, in buffers
+    /// that may be half empty.
+    private static let maxBytesPerWindowByte: Int = 4
 
     private let limitBytes = Atomic(0)
     private let reservedByteCounter = Atomic(0)
 
     /// Creates a receive window budget for a node whose memory limit is `memoryLimit` bytes.
-    package init(memoryLimit: Int) { self.update(memoryLimit: memoryLimit, usedFraction: 0) }
+    package init(memoryLimit: Int) { self.update(memoryLimit: memoryLimit, room: memoryLimit) }
 
     var reservedBytes: Int { self.reservedByteCounter.load(ordering: .relaxed) }
 
-    /// Adapts the budget to the node's memory limit and the fraction of it that is in use.
-    package func update(memoryLimit: Int, usedFraction: Double) {
+    /// Adapts the budget to the node's memory limit and the bytes that it has left for optional memory.
+    package func update(memoryLimit: Int, room: Int) {
         self.limitBytes.store(
-            usedFraction < Self.maxMemoryUsageFraction ? memoryLimit / Self.memoryLimitToBudgetRatio : 0,
+            min(memoryLimit / Self.memoryLimitToBudgetRatio, max(0, room) / Self.maxBytesPerWindowByte),
             ordering: .relaxed
         )
     }

@@ -93,8 +93,8 @@ extension Exchange {
     /// Only an upgraded connection, such as a WebSocket, stays open after it.
     func upstreamHalfClosed() { Tunnel.backendHalfClosed(in: self, now: self.worker.now) }
 
-    /// Whether more response data can be accepted from the backend.
-    var acceptsResponseData: Bool { self.extras?.responseBuffer?.hasRoom ?? self.isClientWritable }
+    /// Returns whether more response data can be read from the backend, and reserves any buffer memory for it.
+    func prepareForResponseData() -> Bool { self.extras?.responseBuffer?.reserveRead() ?? self.isClientWritable }
 
     /// Continues a response that has waited for the client or a body filter, which may end the exchange.
     func resumeResponse() {

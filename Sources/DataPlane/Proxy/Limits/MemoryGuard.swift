@@ -4,12 +4,12 @@ import Logging
 import NIOCore
 import Synchronization
 
-/// Keeps stalled transfers from taking the node past its memory limit, by ending the slowest.
+/// Keeps stalled transfers from taking the node past its memory limit: frees optional memory, then ends the slowest.
 ///
 /// Back-pressure bounds each transfer, but a few HTTP/2 connections can stall thousands within a second, too fast for
 /// ``OverloadMonitor``. So after a stall, memory is measured more often the closer it is to the limit.
 final class MemoryGuard: Sendable {
-    /// The fraction of the limit at which transfers are ended, which is before the node rejects connections.
+    /// The ``MemoryUsage/pressure`` at which transfers are ended, which is before the node rejects connections.
     static let threshold: Double = 0.85
     /// The fastest growth to expect from one event loop, in bytes per millisecond.
     private static let maxGrowthRate: Int = 2 << 20
@@ -31,11 +31,11 @@ final class MemoryGuard: Sendable {
     /// When the last measurement becomes too old to rely on, in monotonic nanoseconds.
     private let measurementExpiry: Atomic<UInt64> = Atomic(0)
     private let state: Mutex<State> = Mutex(State())
-    private let residentBytes: @Sendable () -> Int
+    private let usedBytes: @Sendable () -> Int
     private let logger: Logger
 
-    init(logger: Logger, residentBytes: @escaping @Sendable () -> Int = { ProcessLimits.residentMemoryBytes ?? 0 }) {
-        (self.logger, self.residentBytes) = (logger, residentBytes)
+    init(logger: Logger, usedBytes: @escaping @Sendable () -> Int = { ProcessLimits.anonymousMemoryBytes ?? 0 }) {
+        (self.logger, self.usedBytes) = (logger, usedBytes)
     }
 
     func setLimit(_ bytes: Int) { self.limit.store(bytes, ordering: .relaxed) }
@@ -64,17 +64,17 @@ final class MemoryGuard: Sendable {
         return self.needsRelief.load(ordering: .relaxed)
     }
 
-    /// Returns the fraction of the limit that is in use, and the milliseconds until it could reach the threshold.
-    private func measure(on worker: Worker) -> (usage: Double, delay: Int) {
-        let limit: Double = Double(self.limit.load(ordering: .relaxed))
-        let usage: Double = Double(self.residentBytes()) / limit
-        let time: Int = Int((Self.threshold - usage) * limit) / Self.maxGrowthRate / worker.loopCount
+    /// Returns the memory in use, and the milliseconds until it could reach the threshold.
+    private func measure(on worker: Worker) -> (usage: MemoryUsage, delay: Int) {
+        let limit: Int = self.limit.load(ordering: .relaxed)
+        let usage: MemoryUsage = worker.optionalMemory.update(usedBytes: self.usedBytes(), limit: limit)
+        let time: Int = Int((Self.threshold - usage.fraction) * Double(limit)) / Self.maxGrowthRate / worker.loopCount
         let delay: Int = min(Self.watchMilliseconds, max(Self.minDelayMilliseconds, time))
         let hasGrown: Bool = self.state.withLock { state in
-            if usage < AdaptiveConnectionLimit.memoryLowWatermark { state.unexplainedUsage = 0 }
-            return usage >= state.unexplainedUsage + AdaptiveConnectionLimit.minMemoryUsageGrowth
+            if usage.pressure < AdaptiveConnectionLimit.memoryLowWatermark { state.unexplainedUsage = 0 }
+            return usage.pressure >= state.unexplainedUsage + AdaptiveConnectionLimit.minMemoryUsageGrowth
         }
-        self.needsRelief.store(usage >= Self.threshold && hasGrown, ordering: .relaxed)
+        self.needsRelief.store(usage.pressure >= Self.threshold && hasGrown, ordering: .relaxed)
         self.measurementExpiry.store(worker.now + UInt64(delay) * 1_000_000, ordering: .relaxed)
         return (usage, delay)
     }
@@ -84,8 +84,8 @@ final class MemoryGuard: Sendable {
         guard quiet <= Self.watchMilliseconds, !worker.isStopped else {
             return self.isWatching.store(false, ordering: .relaxed)
         }
-        let (usage, delay): (Double, Int) = self.measure(on: worker)
-        self.relieveIfNeeded(usage: usage, on: worker).whenComplete { _ in
+        let delay: Int = self.measure(on: worker).delay
+        worker.optionalMemory.reclaim(from: worker).flatMap { self.relieveIfNeeded(on: worker) }.whenComplete { _ in
             worker.eventLoop.scheduleTask(in: .milliseconds(Int64(delay))) {
                 self.check(on: worker, quietMilliseconds: quiet + delay)
             }
@@ -93,20 +93,18 @@ final class MemoryGuard: Sendable {
     }
 
     /// Returns free memory to the OS, and ends transfers on all event loops if that is not enough.
-    private func relieveIfNeeded(usage: Double, on worker: Worker) -> EventLoopFuture<Void> {
+    private func relieveIfNeeded(on worker: Worker) -> EventLoopFuture<Void> {
         let loop: any EventLoop = worker.eventLoop
-        let limit: Int = self.limit.load(ordering: .relaxed)
         guard self.needsRelief.load(ordering: .relaxed) else { return loop.makeSucceededVoidFuture() }
         HeapTrimmer.trim()
-        guard Double(self.residentBytes()) >= AdaptiveConnectionLimit.memoryLowWatermark * Double(limit) else {
-            return loop.makeSucceededVoidFuture()
-        }
+        let usage: MemoryUsage = self.measure(on: worker).usage
+        guard usage.pressure >= Self.threshold else { return loop.makeSucceededVoidFuture() }
         let lists: [EventLoopFuture<[StalledTransfer]>] = worker.allWorkers.map { other in
             other.eventLoop.submit { StalledTransfer.all(on: other) }
         }
         return EventLoopFuture.whenAllSucceed(lists, on: loop).flatMap { lists in
-            let victims: [StalledTransfer] = StalledTransfer.victims(among: Array(lists.joined()), memoryLimit: limit)
-            self.record(victims, usage: usage)
+            let victims: [StalledTransfer] = StalledTransfer.victims(among: Array(lists.joined()), usage: usage)
+            self.record(victims, usage: usage.pressure)
             return EventLoopFuture.andAllComplete(victims.map { $0.end() }, on: loop)
         }
     }

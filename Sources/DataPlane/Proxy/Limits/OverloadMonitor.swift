@@ -30,6 +30,7 @@ package final class OverloadMonitor: Sendable {
     /// The limit on all client connections.
     let connectionSemaphore: NonBlockingSemaphore
     private let memoryGuard: MemoryGuard
+    private let optionalMemory: OptionalMemory = OptionalMemory()
     /// The limit on idle backend connections.
     private let idlePermits: NonBlockingSemaphore = NonBlockingSemaphore()
     /// The node's adaptive connection limit and the memory limit that it depends on.
@@ -55,18 +56,24 @@ package final class OverloadMonitor: Sendable {
             worker.clients.capacity.connectionSemaphore = connectionCounter
             worker.http2Buffers.windowBudget = capacity.windowBudget
             worker.memoryGuard = self.memoryGuard
+            worker.optionalMemory = self.optionalMemory
         }
-        self.applyMemoryLimit(node.maxMemoryBytes ?? ProcessLimits.memoryLimit.bytes, isShort: false)
+        // All workers share the budgets of the first.
+        if let worker = workers.first {
+            self.optionalMemory.register(worker.requestBufferUsage)
+            self.optionalMemory.register(worker.responseBufferUsage)
+        }
+        _ = self.applyMemoryLimit(node.maxMemoryBytes ?? ProcessLimits.memoryLimit.bytes)
     }
 
-    /// Derives the buffer budgets from the node's memory limit, which can change with its cgroup.
-    private func applyMemoryLimit(_ bytes: Int, isShort: Bool) {
+    /// Derives the buffer budgets from the node's memory limit, which can change with its cgroup, and its current use.
+    private func applyMemoryLimit(_ bytes: Int) -> MemoryUsage {
         self.memoryGuard.setLimit(bytes)
-        // All workers share the budgets of the first.
-        guard let worker = self.workers.first else { return }
-        worker.requestBufferUsage.setLimit(min(bytes / 8, Self.maxRequestBufferBytesPerLoop * self.workers.count))
-        worker.responseBufferUsage.setLimit(isShort ? 0 : bytes / 4)
-        if isShort { self.memoryGuard.checkOnce(from: worker) }
+        if let worker = self.workers.first {
+            worker.requestBufferUsage.setLimit(min(bytes / 8, Self.maxRequestBufferBytesPerLoop * self.workers.count))
+            worker.responseBufferUsage.setLimit(bytes / 4)
+        }
+        return self.optionalMemory.update(usedBytes: ProcessLimits.anonymousMemoryBytes ?? 0, limit: bytes)
     }
 
     /// Returns the initial capacity: half the descriptors, since each client may also need a backend connection.
@@ -103,7 +110,6 @@ package final class OverloadMonitor: Sendable {
             self.log(seen?.abuses ?? [])
             self.logRejections(seen?.refused ?? RejectedClientLog(), now: PoolSupervisor.now)
         }
-        let memory = Double(ProcessLimits.residentMemoryBytes ?? 0)
         // The Apus instances on this host share connections evenly, so assume that each uses as much memory as this
         // one.
         let instances = self.clusterBridge.sameHostInstances.count(where: \.isAlive) + 1
@@ -112,11 +118,11 @@ package final class OverloadMonitor: Sendable {
         let limit: Int = self.connectionCapacity.withLockedValue { capacity in
             let memoryLimit =
                 capacity.configuredMemoryLimit ?? max(1, available.bytes / (available.isExclusive ? 1 : instances))
-            let part = memory / Double(memoryLimit)
-            capacity.windowBudget.update(memoryLimit: memoryLimit, usedFraction: part)
-            capacity.isMemoryShort = part >= AdaptiveConnectionLimit.memoryLowWatermark
-            self.applyMemoryLimit(memoryLimit, isShort: capacity.isMemoryShort)
-            capacity.connectionLimit.update(memoryUsageFraction: part, connectionCount: count)
+            let usage: MemoryUsage = self.applyMemoryLimit(memoryLimit)
+            capacity.windowBudget.update(memoryLimit: memoryLimit, room: usage.room)
+            capacity.isMemoryShort = usage.room <= 0
+            if capacity.isMemoryShort, let worker = self.workers.first { self.memoryGuard.checkOnce(from: worker) }
+            capacity.connectionLimit.update(memoryUsageFraction: usage.pressure, connectionCount: count)
             return capacity.connectionLimit.currentLimit
         }
         self.connectionSemaphore.setLimit(limit)

@@ -16,19 +16,14 @@ package enum ProcessLimits {
     /// The current open file limit, which prlimit(1) can change.
     static var openFileLimit: Int { sysconf(CInt(_SC_OPEN_MAX)) }
 
-    /// The resident set size in bytes.
-    static var residentMemoryBytes: Int? { self.memoryBytes?.resident }
-
-    /// The resident bytes that are not file-backed.
-    static var anonymousMemoryBytes: Int? { self.memoryBytes.map { $0.resident - $0.shared } }
-
-    private static var memoryBytes: (resident: Int, shared: Int)? {
+    /// The resident bytes that are not file-backed, and that the kernel therefore cannot reclaim.
+    static var anonymousMemoryBytes: Int? {
         // The total, resident and file-backed page counts; see proc_pid_statm(5).
         let pages =
             self.lines(of: "/proc/self/statm").first?.split(separator: " ").prefix(3).compactMap { Int($0) } ?? []
         guard pages.count == 3 else { return nil }
         let size = max(1, sysconf(CInt(_SC_PAGESIZE)))
-        return (pages[1] * size, pages[2] * size)
+        return (pages[1] - pages[2]) * size
     }
 
     /// The available memory in bytes: the machine's, or a lower cgroup limit (cgroups(7)).

@@ -9,9 +9,13 @@ extension Exchange {
         self.pool?.shared.requestBuffers ?? self.worker.requestBufferUsage.unrouted
     }
 
-    /// Whether a request that holds `bodyBytes` may go on buffering.
-    func mayBuffer(bodyBytes: Int) -> Bool {
-        bodyBytes <= Self.guaranteedBodyBytes || self.worker.requestBufferUsage.hasRoom(for: self.requestBufferShare)
+    /// Whether a request that holds `bodyBytes` may go on buffering; `isOptional` means that it could stream instead.
+    func mayBuffer(bodyBytes: Int, isOptional: Bool = false) -> Bool {
+        guard bodyBytes > Self.guaranteedBodyBytes else { return true }
+        let (budget, share): (BufferBudget, BufferBudget.Share) = (
+            self.worker.requestBufferUsage, self.requestBufferShare
+        )
+        return isOptional ? budget.hasOptionalRoom(for: share) : budget.hasRoom(for: share)
     }
 
     /// Updates the budget after the buffered data or the request's pool has changed.
@@ -36,6 +40,8 @@ extension Exchange {
 /// Counts mirrored requests and queued datagrams against the same budget.
 extension PerLoopPoolState {
     var hasRoomForRequestData: Bool { self.worker.requestBufferUsage.hasRoom(for: self.shared.requestBuffers) }
+
+    var hasRoomForMirroring: Bool { self.worker.requestBufferUsage.hasOptionalRoom(for: self.shared.requestBuffers) }
 
     /// Counts bytes, or releases them if `bytes` is negative.
     func countRequestData(_ bytes: Int) { self.worker.requestBufferUsage.add(bytes, to: self.shared.requestBuffers) }

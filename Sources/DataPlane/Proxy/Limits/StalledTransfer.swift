@@ -37,7 +37,7 @@ struct StalledTransfer: Sendable {
     /// Chooses transfers that hold a quarter of the bytes: always the slowest of the pool that then holds the most.
     ///
     /// Chooses none if all together hold too little to be the cause of the shortage.
-    static func victims(among transfers: [StalledTransfer], memoryLimit: Int) -> [StalledTransfer] {
+    static func victims(among transfers: [StalledTransfer], usage: MemoryUsage) -> [StalledTransfer] {
         // Each transfer is ranked by what its pool would hold without the slower ones.
         var bytesByPool: [String?: Int] = [:]
         let ranked: [(transfer: StalledTransfer, rank: Int)] = transfers.sorted { $0.rate > $1.rate }.map { transfer in
@@ -46,7 +46,7 @@ struct StalledTransfer: Sendable {
             return (transfer, rank)
         }
         let total: Int = bytesByPool.values.reduce(0, +)
-        guard total >= memoryLimit / 16 else { return [] }
+        guard total >= usage.minStalledBytes else { return [] }
         var victims: [StalledTransfer] = []
         var freed: Int = 0
         for (transfer, _) in ranked.sorted(by: { $0.rank > $1.rank }) where freed < total / 4 {

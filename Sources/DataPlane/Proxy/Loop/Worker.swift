@@ -71,6 +71,7 @@ final class Worker: @unchecked Sendable {
     private(set) var requestBufferUsage: BufferBudget = BufferBudget()
     /// The node's budget for `response_buffering`.
     private(set) var responseBufferUsage: BufferBudget = BufferBudget()
+    var optionalMemory: OptionalMemory = OptionalMemory()
     var memoryGuard: MemoryGuard?
     private(set) var allWorkers: [Worker] = []
     private var wallClock = WallClock()

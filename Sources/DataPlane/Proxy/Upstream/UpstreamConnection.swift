@@ -208,7 +208,7 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
 
     /// Reads more from the backend, or pauses under back-pressure from the client.
     private func readMore() {
-        if let exchange = self.exchange, !exchange.acceptsResponseData {
+        if let exchange = self.exchange, !exchange.prepareForResponseData() {
             self.isReadPaused = true
         } else {
             self.transport?.read()

@@ -33,7 +33,7 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
             worker.random.nextIntBelow(1_000_000) < mirror.ratePerMillion
         else { return }
         let pool: PerLoopPoolState = context.pool(at: mirror.poolIndex)
-        guard context.remainingContentLength ?? 0 <= UInt64(mirror.maxBodyBytes), pool.hasRoomForRequestData
+        guard context.remainingContentLength ?? 0 <= UInt64(mirror.maxBodyBytes), pool.hasRoomForMirroring
         else {
             pool.metrics.droppedMirrorRequests &+= 1
             return
@@ -69,7 +69,7 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
 
     func bodyForwarded(_ chunk: ByteBuffer, _ context: FilterContext) {
         guard var copy = self.requestBuffer.take() else { return }
-        if copy.pool.hasRoomForRequestData, copy.appendIfWithinLimit(chunk) {
+        if copy.pool.hasRoomForMirroring, copy.appendIfWithinLimit(chunk) {
             self.requestBuffer = copy
             copy.pool.countRequestData(chunk.readableBytes)
         } else {

@@ -81,7 +81,7 @@ enum RequestBuffering {
             || (!pool.settings.buffersRequests
                 && body.payloadBytes >= BodyHashKeyExtractor.maxBodyBytesToSearch(extras))
         let wantsMore: Bool = !hasEnough && extras.bufferedBodyBytes <= self.maxBufferedBodyBytes
-        if wantsMore, exchange.mayBuffer(bodyBytes: extras.bufferedBodyBytes) {
+        if wantsMore, exchange.mayBuffer(bodyBytes: extras.bufferedBodyBytes, isOptional: true) {
             extras.suspensionReason = .body(body)
             guard SlowClientGuard.meetsMinimumUploadRate(exchange, receivedBytes: body.payloadBytes, now: now) else {
                 exchange.respond(.bodyTimeout, now: now)

@@ -20,6 +20,8 @@ final class ResponseBuffer {
     /// Bytes are copied into blocks of this size, since a slice would retain a whole receive buffer.
     private static let blockSize: Int = 64 << 10
     private static let maxBlocksPerIteration: Int = 4
+    /// The memory that one read from the backend's socket can fill.
+    private static let readBytes: Int = 2 * blockSize
 
     /// The exchange, until the buffer is discarded.
     private var exchange: Exchange?
@@ -34,6 +36,7 @@ final class ResponseBuffer {
     /// The backend's close, which takes effect after the buffered bytes.
     private var pendingClose: (upstream: UpstreamConnection, error: (any Error)?)?
     private var isForwardScheduled: Bool = false
+    private var isReadReserved: Bool = false
 
     private init(for exchange: Exchange, in pool: PerLoopPoolState) {
         let partialLine: ByteBuffer? = exchange.attempt?.unparsedBytes.take()
@@ -62,18 +65,34 @@ final class ResponseBuffer {
 
     var allocatedBytes: Int { self.blocks.count * Self.blockSize }
 
-    var hasRoom: Bool { self.reachedLimit == nil }
+    /// Reserves memory for the next read from the backend, and returns false if there is no room.
+    ///
+    /// Without a reservation, any number of responses that wait for their backends could count on the same room.
+    func reserveRead() -> Bool {
+        guard self.reachedLimit == nil else { return false }
+        self.setReadReserved(true)
+        return true
+    }
+
+    private func setReadReserved(_ isReserved: Bool) {
+        guard isReserved != self.isReadReserved else { return }
+        self.isReadReserved = isReserved
+        self.charge(isReserved ? Self.readBytes : -Self.readBytes)
+    }
 
     private var reachedLimit: Limit? {
+        guard !self.isReadReserved else { return nil }
         // Buffering part of a body that cannot fit would use memory without freeing the backend.
         let needed: UInt64 = self.scanner.remainingContentLength ?? 0
         let held: Int = self.allocatedBytes - (self.blocks.last?.writableBytes ?? 0)
         guard held <= Self.maxBytes, needed <= UInt64(Self.maxBytes - held) else { return .size }
-        return self.pool.worker.responseBufferUsage.hasRoom(for: self.pool.shared.responseBuffers) ? nil : .memory
+        return self.pool.worker.responseBufferUsage.hasOptionalRoom(for: self.pool.shared.responseBuffers)
+            ? nil : .memory
     }
 
     /// Frees the memory and detaches the exchange.
     func discard() {
+        self.setReadReserved(false)
         self.charge(-self.allocatedBytes)
         self.blocks.removeAll()
         self.exchange = nil
@@ -87,6 +106,7 @@ final class ResponseBuffer {
 
     func append(_ bytes: ByteBuffer) {
         self.store(bytes)
+        self.setReadReserved(false)
         var rest: ByteBuffer = Self.join(self.unscanned.take(), bytes)
         switch self.scanner.read(&rest, as: .asReceived, emit: { _ in }) {
         case .needsMore: if rest.readableBytes > 0 { self.unscanned = ByteBuffer(bytes: rest.readableBytesView) }
@@ -112,6 +132,7 @@ final class ResponseBuffer {
     }
 
     private func releaseBackend(isReusable: Bool) {
+        self.setReadReserved(false)
         guard let exchange = self.exchange, let attempt = exchange.attempt.take() else { return }
         let keepAlive: Bool = isReusable && exchange.stateMachine.upstreamKeepAlive && !self.scanner.hasAmbiguousFraming
         exchange.stateMachine.upstreamDetached()
@@ -171,7 +192,7 @@ final class ResponseBuffer {
             exchange.setDeadline(now: now)
             exchange.extras?.bodyFilter?.backendPaused()
             exchange.connection.flush()
-            if self.hasRoom { exchange.upstream?.resumeReading() }
+            if let upstream = self.exchange?.upstream, self.reserveRead() { upstream.resumeReading() }
         default: preconditionFailure("only a response head has this outcome")
         }
     }
