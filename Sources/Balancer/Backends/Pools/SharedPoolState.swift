@@ -53,6 +53,8 @@ package final class SharedPoolState: Sendable {
     package let requestBuffers: BufferBudget.Share
     /// The pool's part of the node's budget for `response_buffering`; kept across reloads.
     package let responseBuffers: BufferBudget.Share
+    /// The pool's part of the node's budget for copies of request bodies; kept across reloads.
+    package let replayBuffers: BufferBudget.Share
     package let idleFlag = PoolIdleFlag()
     package let isClustered: Bool
     private let onConnectFailure: ConnectFailureHandler
@@ -109,6 +111,7 @@ package final class SharedPoolState: Sendable {
         }
         self.outageTracker = previous?.outageTracker ?? PoolOutageTracker()
         self.requestBuffers = previous?.requestBuffers ?? BufferBudget.Share()
+        self.replayBuffers = previous?.replayBuffers ?? BufferBudget.Share()
         self.responseBuffers = previous?.responseBuffers ?? BufferBudget.Share()
         self.requestSlots = configuration.maxConnections.map { limit in
             let requestSlots = previous?.requestSlots ?? NonBlockingSemaphore()

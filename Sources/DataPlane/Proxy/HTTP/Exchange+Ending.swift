@@ -81,7 +81,7 @@ extension Exchange {
 
     /// Releases the request data buffered for retries.
     func releaseReplayBuffers() {
-        self.replayBody = nil
+        if self.replayBody.take() != nil { self.extras?.releaseReplayCharge(on: self.worker) }
         if let head = self.requestHead.take() { self.worker.buffers.recycle(head) }
     }
 }

@@ -124,8 +124,10 @@ struct ExchangeStateMachine {
     private(set) var request = RequestState.idle
     private(set) var upstream = UpstreamState.none
     private(set) var response = ResponseState.pending
-    /// Whether all request bytes sent to the backend so far are still buffered for a retry.
+    /// Whether all request bytes sent to the backend so far are still buffered for any retry.
     private(set) var isReplayable = true
+    /// Whether those bytes are buffered at least for a retry after the backend has refused the request unprocessed.
+    private(set) var isReplayableIfRefused: Bool = true
     /// Whether the client connection is closed after this response.
     private(set) var closeAfterResponse = false
     /// The retry rules of the request's pool or route.
@@ -157,6 +159,7 @@ struct ExchangeStateMachine {
         self.upstream = .none
         self.response = .pending
         self.isReplayable = true
+        self.isReplayableIfRefused = true
         self.closeAfterResponse = !keepAlive
         self.retryRules = RetryRules()
         self.isTreatedAsIdempotent = isIdempotent
@@ -235,6 +238,12 @@ struct ExchangeStateMachine {
     /// Records that part of the request body was sent without being buffered, so the request cannot be retried.
     mutating func markBodyNotReplayable() {
         self.isReplayable = false
+        self.isReplayableIfRefused = false
+    }
+
+    /// Records that the body is buffered in memory that the node may take back, so no timeout or hedge can rely on it.
+    mutating func limitReplayToRefusals() {
+        self.isReplayable = false
     }
 
     /// Decides whether to retry an attempt that failed before any response bytes arrived.
@@ -269,7 +278,7 @@ struct ExchangeStateMachine {
             let shouldRetry = mayTryAgain && self.retryRules.retriesOnConnectionReset && hasRetryBudget()
             return shouldRetry ? .retryOnOtherBackend : .respond(.connectionTerminated)
         case .refused, .retired:
-            guard mayTryAgain, self.isReplayable else { return .respond(.connectionTerminated) }
+            guard mayTryAgain, self.isReplayableIfRefused else { return .respond(.connectionTerminated) }
             self.mayHaveReachedBackend = false
             return .retryOnNewConnection
         }
@@ -315,7 +324,7 @@ struct ExchangeStateMachine {
             self.interimResponseCount += 1
             // An unrequested 101 is a protocol error.
             guard status != 101, self.interimResponseCount <= Self.maxInterimResponses else { return .invalid }
-            self.isReplayable = false
+            self.markBodyNotReplayable()
             return self.isHTTP10 ? .dropInterim : .forwardInterim
         }
         self.response = .receivingBody

@@ -40,7 +40,7 @@ final class Exchange {
     /// The rewritten head, buffered for retries until the response starts.
     var requestHead: ByteBuffer?
     var requestBodyReader = BodyReader(RequestFraming.none)
-    /// The body sent so far, buffered for retries as long as it is a single chunk.
+    /// The body sent so far, as long as ``RequestReplay`` keeps it for retries.
     var replayBody: ByteBuffer?
     /// The route's settings, or nil if the route does nothing but forward to a pool.
     var routeSettings: RouteSettings?

@@ -27,6 +27,8 @@ final class ExchangeExtras {
     var unsentBodyBytes: Int = 0
     /// The bytes that the node's request buffer budget has counted for this request.
     var requestBufferCharge: (share: BufferBudget.Share, bytes: Int)?
+    /// The bytes that the node's budget for ``RequestReplay`` has counted for this request.
+    var replayCharge: (share: BufferBudget.Share, bytes: Int)?
     /// Set while the response is read ahead of the client.
     var responseBuffer: ResponseBuffer?
     /// Whether the backend has had to wait for the client despite `response_buffering`.
@@ -84,12 +86,17 @@ final class ExchangeExtras {
         if let charge = self.requestBufferCharge.take() {
             worker.requestBufferUsage.add(-charge.bytes, to: charge.share)
         }
+        self.releaseReplayCharge(on: worker)
         self.responseBuffer.take()?.discard()
         while let entry = self.halfClosedEntries.popLast() { entry.remove() }
         self.retryPermits.releaseAll()
         if let timer = self.requestTimer { worker.timers.remove(timer) }
         if let timer = self.attemptTimer { worker.timers.remove(timer) }
         self.bodyFilter?.exchangeEnded()
+    }
+
+    func releaseReplayCharge(on worker: Worker) {
+        if let charge = self.replayCharge.take() { worker.replayBufferUsage.add(-charge.bytes, to: charge.share) }
     }
 
     /// Moves the body inspector out, so that appending to it does not trigger copy-on-write.

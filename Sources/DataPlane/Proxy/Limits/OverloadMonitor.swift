@@ -62,6 +62,7 @@ package final class OverloadMonitor: Sendable {
         if let worker = workers.first {
             self.optionalMemory.register(worker.requestBufferUsage)
             self.optionalMemory.register(worker.responseBufferUsage)
+            self.optionalMemory.register(worker.replayBufferUsage) { RequestReplay.reclaim(on: $0) }
         }
         _ = self.applyMemoryLimit(node.maxMemoryBytes ?? ProcessLimits.memoryLimit.bytes)
     }
@@ -72,6 +73,7 @@ package final class OverloadMonitor: Sendable {
         if let worker = self.workers.first {
             worker.requestBufferUsage.setLimit(min(bytes / 8, Self.maxRequestBufferBytesPerLoop * self.workers.count))
             worker.responseBufferUsage.setLimit(bytes / 4)
+            worker.replayBufferUsage.setLimit(bytes / 8)
         }
         return self.optionalMemory.update(usedBytes: ProcessLimits.anonymousMemoryBytes ?? 0, limit: bytes)
     }

@@ -71,6 +71,8 @@ final class Worker: @unchecked Sendable {
     private(set) var requestBufferUsage: BufferBudget = BufferBudget()
     /// The node's budget for `response_buffering`.
     private(set) var responseBufferUsage: BufferBudget = BufferBudget()
+    /// The node's budget for ``RequestReplay``.
+    private(set) var replayBufferUsage: BufferBudget = BufferBudget()
     var optionalMemory: OptionalMemory = OptionalMemory()
     var memoryGuard: MemoryGuard?
     private(set) var allWorkers: [Worker] = []
@@ -105,6 +107,7 @@ final class Worker: @unchecked Sendable {
         if let first = allWorkers.first {
             self.requestBufferUsage = first.requestBufferUsage
             self.responseBufferUsage = first.responseBufferUsage
+            self.replayBufferUsage = first.replayBufferUsage
             self.clients.capacity.halfClosedClients = first.clients.capacity.halfClosedClients
             self.clients.capacity.rejectionsInProgress = first.clients.capacity.rejectionsInProgress
         }

@@ -24,7 +24,7 @@ enum RequestBodyForwarder {
         guard var bytes = connection.input.unprocessedBytes.take() else { return .awaitingBackend }
         let hopNames = exchange.extras?.droppedRequestTrailers ?? HeaderNameSet()
         let result = exchange.requestBodyReader.read(&bytes, as: .asReceived, hopByHopNames: hopNames) { chunk in
-            self.bufferForReplay(chunk, of: exchange)
+            RequestReplay.keep(chunk, of: exchange)
             if let extras = exchange.extras {
                 for observer in extras.requestBodyObservers { observer.bodyForwarded(chunk, FilterContext(exchange)) }
             }
@@ -50,22 +50,6 @@ enum RequestBodyForwarder {
     static func notifyObserversIfComplete(_ exchange: Exchange) {
         guard exchange.stateMachine.request == .complete, let extras = exchange.extras else { return }
         while let observer = extras.requestBodyObservers.popLast() { observer.requestEnded(FilterContext(exchange)) }
-    }
-
-    /// Buffers the first body chunk for retries.
-    ///
-    /// A second chunk makes the request non-replayable, unless a relayed connection may yet refuse it.
-    private static func bufferForReplay(_ chunk: ByteBuffer, of exchange: Exchange) {
-        guard exchange.stateMachine.isReplayable else { return }
-        // An HTTP/2 backend may refuse a stream unprocessed, which makes any request safe to retry.
-        if exchange.replayBody == nil, exchange.stateMachine.isTreatedAsIdempotent || exchange.pool?.http2Pool != nil {
-            exchange.replayBody = chunk
-        } else if exchange.upstream?.relayed?.mayRefuseRequest == true {
-            exchange.replayBody.setOrWriteImmutableBuffer(chunk)
-        } else {
-            exchange.replayBody = nil
-            exchange.stateMachine.markBodyNotReplayable()
-        }
     }
 }
 
