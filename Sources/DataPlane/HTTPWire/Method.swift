@@ -21,6 +21,9 @@ package enum Method: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         }
     }
 
+    /// Whether the method only reads (RFC 9110 section 9.2.1).
+    package var isSafe: Bool { self.isIdempotent && self != .put && self != .delete }
+
     /// The method whose name is the `length` bytes at `start`; no byte at or beyond `bufferEnd` is read.
     @inline(__always)
     static func lookUpName(in base: UnsafeRawPointer, at start: Int, length: Int, bufferEnd: Int) -> Method {

@@ -57,6 +57,7 @@ extension ClientConnection: ConnectionDelegate {
     }
 
     func connectionEnded(_ error: (any Error)?) {
+        if error != nil, self.detachIfRequestIsComplete() { return }
         self.cancelHandshake(after: error)
         self.connection = nil
         self.worker.timers.remove(self)

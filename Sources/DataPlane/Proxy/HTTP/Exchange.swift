@@ -135,6 +135,10 @@ final class Exchange {
     }
 
     private func start(in pool: PerLoopPoolState, _ forwarding: ForwardingOptions, now: UInt64) {
+        // The client may have left while a filter was deciding, before the pool was known.
+        if pool.settings.abortsOnClientHalfClose, self.connection.isDetached {
+            return self.abort(.clientGone, now: now)
+        }
         if self.declaresTooLargeBody { return self.respond(.bodyTooLarge, now: now) }
         guard RequestBuffering.beginIfNeeded(self, for: pool) else { return self.dispatch(to: pool, now: now) }
         RequestBuffering.awaitBody(of: self, sendContinue: forwarding.handlesExpectContinue, now: now)
@@ -240,6 +244,7 @@ final class Exchange {
             if bytes.readableBytes > 0 { self.attempt?.unparsedBytes = bytes }
             // A partial response head does not extend the response timeout.
             if self.stateMachine.response != .pending {
+                if self.connection.isDetached { return self.abort(.clientGone, now: now) }
                 self.setDeadline(now: now)
                 if self.stateMachine.request != .receivingBody { self.pinnedSnapshot = nil }
             }

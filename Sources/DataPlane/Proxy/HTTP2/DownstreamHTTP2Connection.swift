@@ -24,6 +24,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     private static let probeInterval: UInt64 = 500_000_000
 
     let clientInfo: MultiplexedClientInfo
+    private(set) var localEndpoint: ProxyProtocolHeader.AddressAndPort?
     private var stateMachine = GoAwayStateMachine()
     /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64
@@ -36,6 +37,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     private var undeliveredBytesAtLastCheck = Int.max
     /// Whether the connection ends because of an error.
     private var hasFailed = false
+    private var isClosedLocally: Bool = false
     /// The deadline for closing the connection, set while an RST_STREAM is queued behind data that the client has not
     /// read.
     private var stalledClientTimer: HTTP2StalledClientTimer?
@@ -57,13 +59,13 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     }
 
     var hasRequestInFlight: Bool { self.stateMachine.streamCount > 0 }
-    var localEndpoint: ProxyProtocolHeader.AddressAndPort? { self.transport?.localEndpoint }
 
     /// Starts serving HTTP/2 on an established connection.
     ///
     /// `initialBytes` holds any bytes already received.
     func begin(on newTransport: Connection, initialBytes: ByteBuffer?) {
         self.attachTransport(newTransport)
+        self.localEndpoint = newTransport.localEndpoint
         self.canSendFrames = true
         self.worker.clients.add(self, on: self.worker)
         self.listener.metrics.openConnections += 1
@@ -177,6 +179,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     }
 
     func closeNow() {
+        self.isClosedLocally = true
         self.flushSession()
         self.transport?.close()
     }
@@ -241,11 +244,14 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     }
 
     override func connectionEnded(_ error: (any Error)?) {
+        if !self.isClosedLocally, !self.hasFailed, self.session.detectedAbuse == nil {
+            for stream in self.session.streams { (stream.delegate as? DownstreamStream)?.connectionLost() }
+        }
         super.connectionEnded(error)
         self.cancelStallDeadline()
         self.worker.timers.remove(self)
         self.worker.clients.remove(self)
         self.listener.metrics.openConnections -= 1
-        self.clientInfo.dedicatedUpstreams.closeAll()
+        self.clientInfo.closeDedicatedUpstreams()
     }
 }

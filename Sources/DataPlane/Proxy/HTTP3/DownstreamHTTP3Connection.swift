@@ -156,7 +156,8 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
         guard !self.isClosed else { return }
         // Set the flag so that frames written by the next call join this flush instead of scheduling another.
         self.isFlushScheduled = true
-        if self.session.state == .open { self.session.readComplete() }
+        // A request can arrive together with the client's close.
+        if self.session.state == .open || self.hasClientLeft { self.session.readComplete() }
         if !self.suspendedStreams.isEmpty { self.resumeStreamsIfValidated() }
         self.isFlushScheduled = false
         let hasMore = self.session.writeOutput(into: self, now: self.worker.now)
@@ -255,6 +256,11 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
         if !self.isClosed { self.worker.timers.setDeadline(self, now: self.worker.now, after: nanoseconds) }
     }
 
+    /// Whether the client has closed or abandoned an established connection.
+    private var hasClientLeft: Bool {
+        self.connectionLimiter != nil && (self.session.state == .closedByPeer || self.session.state == .timedOut)
+    }
+
     /// Discards the connection immediately.
     ///
     /// A client that missed the final packet gets a stateless reset.
@@ -262,6 +268,9 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
         guard !self.isClosed else { return }
         self.isClosed = true
         self.worker.epollLoop.retainUntilIterationEnds(self)
+        if self.hasClientLeft {
+            for stream in self.session.streams { (stream.delegate as? DownstreamStream)?.connectionLost() }
+        }
         self.session.connectionEnded()
         self.suspendedStreams = []
         self.cancelQUICTimer()
@@ -272,7 +281,7 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
             connectionSlots.release()
             self.worker.clients.remove(self)
             self.listener.metrics.openConnections -= 1
-            self.clientInfo.dedicatedUpstreams.closeAll()
+            self.clientInfo.closeDedicatedUpstreams()
         } else {
             self.endpoint.handshakeEnded(self)
             if let failure = self.handshakeFailure {

@@ -22,7 +22,9 @@ final class HalfClosedClients: @unchecked Sendable {
         fileprivate func disconnect() {
             guard let client = self.client else { return }
             client.abort(.clientGone)
-            client.stream?.connection.closeNow()
+            guard let stream = client.stream else { return }
+            stream.connection.closeNow()
+            for other in stream.clientInfo.detachedStreams { other.abort(.clientGone) }
         }
 
         /// Checks every second whether the listener is full, and disconnects the client if so.

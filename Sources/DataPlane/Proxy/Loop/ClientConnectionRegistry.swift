@@ -61,7 +61,13 @@ final class ClientConnectionRegistry {
         self.capacity.acquire()
     }
 
-    private func connectionClosed() {
+    /// Counts a connection that is about to be removed until a further call to ``connectionClosed()``.
+    func keepConnectionSlot() {
+        self.connectionCount += 1
+        self.capacity.connectionSemaphore.forceAcquire()
+    }
+
+    func connectionClosed() {
         self.connectionCount -= 1
         self.capacity.connectionSemaphore.release()
     }

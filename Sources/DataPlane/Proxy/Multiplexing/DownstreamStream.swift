@@ -128,6 +128,13 @@ final class DownstreamStream: StreamConnectionAdapter {
         }
     }
 
+    /// Records that the stream is about to close because the client has left, which a complete request may outlive.
+    func connectionLost() {
+        guard self.stream.isInboundMessageComplete, !self.stream.isClosedOrReset, !self.requestsUpgrade else { return }
+        self.isConnectionHalfClosed = true
+        self.failure = ChannelError.eof
+    }
+
     // MARK: The response
 
     /// Queues response heads, and any payload that follows the final one.

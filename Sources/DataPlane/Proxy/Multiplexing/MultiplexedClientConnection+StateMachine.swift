@@ -79,7 +79,7 @@ struct GoAwayStateMachine {
     mutating func inputClosed() -> Action {
         if self.streamCount == 0 || self.state == .ending { return .close }
         // Existing requests still get responses, as far as flow control allows. If the client has closed its socket,
-        // the GOAWAY provokes a TCP reset, which ends them at once.
+        // the GOAWAY provokes a TCP reset, which shows that it has left.
         self.state = .refusing
         return .sendFinalGoAway
     }

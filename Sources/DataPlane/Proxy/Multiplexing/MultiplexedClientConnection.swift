@@ -36,6 +36,8 @@ final class MultiplexedClientInfo {
     /// The last sticky cookie that was verified on this connection.
     var stickyCookie: VerifiedStickyCookie?
     var lifetime = ConnectionLifetime()
+    /// The streams whose requests outlive the connection; see ``DetachedConnection``.
+    var detachedStreams: [ClientConnection] = []
 
     init(
         _ version: HTTPVersion,
@@ -53,6 +55,9 @@ final class MultiplexedClientInfo {
         self.clientAddress = client.addressString
         self.proxiedClient = proxiedClient
     }
+
+    /// Closes the dedicated backend connections of a closed connection, unless a request still needs them.
+    func closeDedicatedUpstreams() { if self.detachedStreams.isEmpty { self.dedicatedUpstreams.closeAll() } }
 
     /// Sets the peer for later requests, after a QUIC connection has migrated.
     func move(to peer: EffectiveClientInfo) {
