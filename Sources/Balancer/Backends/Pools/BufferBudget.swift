@@ -33,8 +33,10 @@ package final class BufferBudget: Sendable {
 
     package func setGrant(_ bytes: Int) { self.grant.store(bytes, ordering: .relaxed) }
 
-    /// Whether more is buffered than the node's free memory allows.
-    package var exceedsGrant: Bool { self.bufferedBytes > self.grant.load(ordering: .relaxed) }
+    /// The bytes that are left of the grant; negative if more is buffered than the node's free memory allows.
+    package var unusedGrant: Int { self.grant.load(ordering: .relaxed) - self.bufferedBytes }
+
+    package var exceedsGrant: Bool { self.unusedGrant < 0 }
 
     /// Whether a pool may take memory that it can do without, for which both the limit and the grant must have room.
     package func hasOptionalRoom(for share: Share) -> Bool {

@@ -51,7 +51,10 @@ package final class OverloadMonitor: Sendable {
         let connectionCounter = NonBlockingSemaphore(limit: capacity.connectionLimit.currentLimit)
         (self.connectionCapacity, self.connectionSemaphore) = (NIOLockedValueBox(capacity), connectionCounter)
         self.idlePermits.setLimit(min(Self.maxIdleConnections, DescriptorBudget.ceiling(for: .traffic) / 4))
+        let encoderBudget: BufferBudget = BufferBudget()
+        self.optionalMemory.register(encoderBudget)
         for worker in workers {
+            worker.filterResources.compressionScheduler.nodeBudget = encoderBudget
             worker.idleBudget = IdleBudget(sharing: self.idlePermits, loops: workers.count)
             worker.clients.capacity.connectionSemaphore = connectionCounter
             worker.http2Buffers.windowBudget = capacity.windowBudget

@@ -31,6 +31,8 @@ final class CompressionScheduler {
     private(set) var reservedEncoderBytes = 0
     /// The same memory by pool name, which is nil for local responses.
     private var reservedBytesByPool: [String?: Int] = [:]
+    /// The encoder memory of all event loops, which is ``OptionalMemory``.
+    var nodeBudget: BufferBudget = BufferBudget()
     /// The output buffer shared by all encoders.
     var scratchBuffer = ByteBuffer()
     let cache = CompressionCache()
@@ -63,15 +65,15 @@ final class CompressionScheduler {
     /// Returns false if the pool has used its share of the memory.
     func reserveEncoderMemory(_ kind: EncoderKind, pool: String?) -> Bool {
         let held: Int = self.reservedBytesByPool[pool] ?? 0
-        guard BufferBudget.allowsGrowth(held: held, free: Self.maxEncoderMemory - self.reservedEncoderBytes) else {
-            return false
-        }
+        let free: Int = min(Self.maxEncoderMemory - self.reservedEncoderBytes, self.nodeBudget.unusedGrant)
+        guard BufferBudget.allowsGrowth(held: held, free: free) else { return false }
         if self.memoryBytesByEncoderKind[kind] == nil, let first = kind.makeEncoder() {
             self.memoryBytesByEncoderKind[kind] = first.memoryFootprintBytes
             self.addIdleEncoder(first, kind)
         }
         guard let size = self.memoryBytesByEncoderKind[kind] else { return false }
         self.reservedEncoderBytes += size
+        self.nodeBudget.add(size, to: self.nodeBudget.unrouted)
         self.reservedBytesByPool[pool] = held + size
         return true
     }
@@ -80,6 +82,7 @@ final class CompressionScheduler {
     func releaseEncoderMemory(_ kind: EncoderKind, pool: String?) {
         let size: Int = self.memoryBytesByEncoderKind[kind] ?? 0
         self.reservedEncoderBytes -= size
+        self.nodeBudget.add(-size, to: self.nodeBudget.unrouted)
         if let held = self.reservedBytesByPool.removeValue(forKey: pool), held > size {
             self.reservedBytesByPool[pool] = held - size
         }
