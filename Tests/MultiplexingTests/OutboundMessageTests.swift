@@ -37,9 +37,11 @@ struct OutboundMessageTests {
         )
     }
 
-    @Test("a body shorter than its Content-Length cannot be ended")
-    func shortBody() {
-        #expect(!response(["HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nab"], trailers: "").response.isComplete)
+    @Test("a body shorter than its Content-Length cannot be ended", arguments: ["ab", "abcde"])
+    func shortBody(body: String) {
+        let response = response(["HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n" + body], trailers: "").response
+        #expect(response.sections.map(Self.text) == [":status=200 content-length=5"] && response.text == body)
+        #expect(response.isComplete == (body == "abcde"))
     }
 
     @Test("parsed headers are sent before added ones", arguments: ["HTTP/1.1 426 No", "HTTP/1.0 426"])

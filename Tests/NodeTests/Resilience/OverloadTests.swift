@@ -129,7 +129,9 @@ struct OverloadTests {
     @Test("only a few clients are served under memory pressure")
     func memory() async throws {
         let backend = try Backend.responding()
-        // The test process alone exceeds this limit.
+        // The node shares the test's process, which this takes past the limit.
+        let ballast = [UInt8](repeating: 1, count: 16 << 20)
+        defer { withExtendedLifetime(ballast) {} }
         try await Self.serveFew(backend, node: ", max_memory: 16MiB") { (node: RunningNode) async throws in
             let client = try node.client()
             #expect(try client.get().status == 200)

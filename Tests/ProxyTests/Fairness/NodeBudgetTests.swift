@@ -35,15 +35,19 @@ import Testing
         }
     }
 
-    @Test(arguments: ["", ", request_buffering: true"]) func waiting_uploads_count_as_stalled(keys: String) throws {
+    @Test(
+        arguments: ["", ", request_buffering: true"],
+        [(percent: 96, kibibytes: 100, isEnded: true), (50, 100, false), (96, 10, false)]
+    )
+    func waiting_uploads_count_as_stalled(keys: String, load: (percent: Int, kibibytes: Int, isEnded: Bool)) throws {
         try TwoSites.run(pools: keys) { sites, harness in
-            harness.worker.memoryGuard = MemoryGuard(logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }) {
-                1 << 20
-            }
-            harness.worker.memoryGuard?.setLimit(1 << 20)
-            let rest = "Content-Length: 900000\r\n\r\n" + TwoSites.body(kibibytes: 100)
+            let memory = SimulatedMemory(harness, mebibytes: 1, percent: 10)
+            let rest = "Content-Length: 900000\r\n\r\n" + TwoSites.body(kibibytes: load.kibibytes)
             let client = try sites.request(method: "POST", rest: rest)
-            #expect(client.isClosed)
+            #expect(!client.isClosed)
+            memory.use(percent: load.percent)
+            #expect(client.isClosed == load.isEnded && client.text == "")
+            #expect(harness.worker.inFlightCount == (load.isEnded ? 0 : 1))
         }
     }
 

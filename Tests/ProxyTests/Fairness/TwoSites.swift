@@ -62,4 +62,12 @@ struct TwoSites {
         self.harness.settle()
         return client.text.firstRange(of: "\r\n\r\n").map { String(client.text[$0.upperBound...]) } ?? ""
     }
+
+    /// Accepts a connection as an HTTP/2 backend, and reads what the node has sent.
+    func http2Backend() throws -> SimulatedHTTP2Peer {
+        let backend = SimulatedHTTP2Peer(try #require(try self.harness.accept()), isServer: true)
+        self.harness.settle()
+        backend.read()
+        return backend
+    }
 }

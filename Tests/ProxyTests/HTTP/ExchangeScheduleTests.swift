@@ -1,5 +1,7 @@
 import Balancing
 import Base
+import Glibc
+import HTTPWire
 import NIOCore
 import TestSupport
 import TestTraits
@@ -14,7 +16,7 @@ import Testing
 ///
 /// Invariants: each backend slot is released once, no request gets two responses, none is lost while its client waits,
 /// only retriable requests reach two backends, and no attempt starts at a backend that is down or draining. Clients that
-/// have left hold nothing.
+/// have left hold nothing, except for a complete POST until its response head.
 @Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ExchangeScheduleTests {
     private static let pools = [
         "",
@@ -62,6 +64,7 @@ import Testing
         }
 
         private let harness: ProxyHarness
+        private let memory: SimulatedMemory
         private let pools: [Configuration]
         private var random: FastRandomGenerator
         private var clients: [Client] = []
@@ -74,6 +77,7 @@ import Testing
             self.random = FastRandomGenerator(seed: seed)
             self.pools = pools
             self.harness = try ProxyHarness(pools[Int(seed) % pools.count])
+            self.memory = SimulatedMemory(self.harness, mebibytes: 4, percent: 10)
         }
 
         mutating func run() throws {
@@ -105,12 +109,13 @@ import Testing
         }
 
         private mutating func step() throws {
-            switch self.random.nextIntBelow(19) {
+            switch self.random.nextIntBelow(20) {
             case 0..<3: self.clients.append(Client(wire: try self.harness.client()))
             case 3..<8: self.clientActs()
             case 8..<11: if let wire = try self.harness.accept() { self.backends.append(Backend(wire: wire)) }
             case 11: self.harness.refuse()
             case 12..<17: self.backendActs()
+            case 17: self.memory.use(percent: self.random.element([10, 79, 84]))
             default: self.harness.advanceTime(.milliseconds(self.random.nextIntBelow(1_500)))
             }
         }
@@ -123,7 +128,7 @@ import Testing
             case 0: wire.pause()
             case 1, 2: wire.resume()
             case 3:
-                wire.close()
+                wire.fail(IOError(errnoCode: ECONNRESET, reason: "recv"))
                 self.clients[index].hasClosed = true
             case 4:
                 wire.finish()
@@ -207,6 +212,12 @@ import Testing
         /// Checks that everything is freed without the help of a backend or a timeout.
         private mutating func disconnectClients() {
             for client in self.clients { client.wire.close() }
+            self.harness.settle()
+            for client in self.harness.worker.clients.connections(where: \.isDetached) {
+                if client.exchange?.method == .post, client.exchange?.stateMachine.response == .pending { continue }
+                self.violations.append("a request outlives its client for no reason")
+            }
+            self.harness.worker.clients.capacity.halfClosedClients.evictAll()
             self.harness.settle()
             self.violations += self.harness.heldResources.map { "\($0) after the clients have left" }
         }

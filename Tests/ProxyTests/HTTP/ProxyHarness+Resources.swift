@@ -13,6 +13,8 @@ extension ProxyHarness {
             (worker.requestBufferUsage.bufferedBytes, "request bytes"),
             (worker.requestBufferUsage.unrouted.bytes, "unrouted request bytes"),
             (worker.responseBufferUsage.bufferedBytes, "response bytes"),
+            (worker.replayBufferUsage.bufferedBytes, "replay bytes"),
+            (worker.filterResources.compressionScheduler.nodeBudget.bufferedBytes, "encoder bytes of the node"),
             (worker.http2Buffers.windowBudget?.reservedBytes ?? 0, "receive window bytes"),
             (worker.clients.capacity.connectionSemaphore.count, "connection slots"),
             (worker.clients.capacity.halfClosedClients.isEmpty ? 0 : 1, "or more half-closed clients"),
@@ -36,6 +38,7 @@ extension ProxyHarness {
                 (pool.queuedRequestCount, "queued requests"),
                 (pool.requestBuffers.bytes, "request bytes of a pool"),
                 (pool.responseBuffers.bytes, "response bytes of a pool"),
+                (pool.replayBuffers.bytes, "replay bytes of a pool"),
             ]
         }
         return counts.filter { $0.0 != 0 }.map { "\($0) \($1)" }

@@ -8,6 +8,7 @@ final class SimulatedHTTP2Peer {
     struct Stream {
         /// The received header sections, except those of interim responses.
         var sections: [TestHeaderList] = []
+        var body: [UInt8] = []
         /// Whether the node has ended it, or reset it.
         var isRemoteClosed = false
         var wasReset = false
@@ -152,6 +153,7 @@ final class SimulatedHTTP2Peer {
             if frame.flags & 4 != 0 { self.takeSection(on: frame.stream) }
         case Frame.Kind.data:
             if self.streams[frame.stream]?.sections.isEmpty != false { self.violations.append("data before a section") }
+            self.streams[frame.stream]?.body += frame.payload
             if frame.isLast { self.streams[frame.stream]?.isRemoteClosed = true }
             if !frame.payload.isEmpty {
                 let grant = Frame.number(frame.payload.count, 4)
