@@ -21,8 +21,13 @@ import Testing
         #expect(budgets.map { $0.unusedGrant + $0.bufferedBytes } == grants)
     }
 
+    @Test(arguments: [(1_430, 164), (1_450, 100)])
+    func buffers_count_as_stalled_only_beyond_their_allowance(bytes: Int, minStalledBytes: Int) {
+        #expect(MemoryUsage(bytes: bytes, optionalBytes: 64, limit: 1_600).minStalledBytes == minStalledBytes)
+    }
+
     /// Every download begins before any backend sends its body, and other memory use grows while the buffers are full.
-    @Test(arguments: [(60, 84), (60, 86), (70, 84), (79, 84), (84, 84), (10, 60)], [true, false])
+    @Test(arguments: [(60, 80), (70, 84), (70, 86), (79, 84), (84, 84), (10, 60)], [true, false])
     func response_buffering_ends_no_download(percent: (before: Int, after: Int), isOn: Bool) throws {
         try TwoSites.run(pools: ", response_buffering: \(isOn)") { sites, harness in
             let memory = SimulatedMemory(harness, mebibytes: 8, percent: percent.before)
@@ -41,9 +46,9 @@ import Testing
             let memory = SimulatedMemory(harness, mebibytes: 4, percent: 10)
             let (client, backend) = try sites.stalledDownload("\r\n")
             sites.send(TwoSites.body(kibibytes: 800), from: backend)
-            memory.use(percent: 70)
+            memory.use(percent: 65)
             #expect(!client.isClosed)
-            memory.use(percent: 80)
+            memory.use(percent: 70)
             #expect(client.isClosed)
         }
     }

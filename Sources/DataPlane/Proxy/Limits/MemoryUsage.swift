@@ -1,7 +1,7 @@
 /// A measurement of the node's memory against its limit.
 struct MemoryUsage {
     /// The fraction of the limit by which optional memory may take the node past its thresholds.
-    private static let optionalAllowance: Double = 0.1
+    private static let optionalAllowance: Double = 0.05
 
     /// The anonymous memory, which leaves out the program's own pages because the kernel can reclaim them.
     let bytes: Int
