@@ -51,6 +51,8 @@ package struct PoolReport: Sendable, Equatable {
     package var responseBytes = 0
     /// Requests by sticky routing outcome.
     package var requestsByStickyOutcome: [String: Int] = [:]
+    /// The number of keys that this node remembers; nil without `sticky.table`.
+    package var stickyEntryCount: Int?
     /// Requests mirrored to this pool.
     package var mirroredRequests = 0
     package var droppedMirrorRequests = 0

@@ -23,7 +23,7 @@ package final class PoolBackendList: Sendable {
     private let indicesByGossipID: [BackendKey: Int]
     /// Whether backends may be missing: the list is empty or a host name does not resolve.
     package let mayBeMissingBackends: Bool
-    /// Maps sticky cookies to backends; nil without sticky sessions.
+    /// Maps sticky cookies to backends; nil without a sticky cookie.
     package let stickyTable: StickyCookieTable?
     /// Whether load balancing uses the in-flight request counts of all cluster members rather than only this node's.
     package let usesClusterWideLoad: Bool
@@ -92,15 +92,17 @@ package final class PoolBackendList: Sendable {
             ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
         self.mayBeMissingBackends = configuredBackends.isEmpty || configuredBackends.contains(where: \.isUnresolved)
         self.stickyTable = stickyKeys.flatMap { ring in
-            pool.stickySessions.map {
-                StickyCookieTable(
-                    $0,
-                    pool: pool.name,
-                    backendIndexByTag: configuredBackends,
-                    keyRing: ring,
-                    isClustered: isClustered,
-                    previous: previous?.stickyTable
-                )
+            pool.stickySessions.flatMap {
+                $0.cookieName == nil
+                    ? nil
+                    : StickyCookieTable(
+                        $0,
+                        pool: pool.name,
+                        backendIndexByTag: configuredBackends,
+                        keyRing: ring,
+                        isClustered: isClustered,
+                        previous: previous?.stickyTable
+                    )
             }
         }
     }

@@ -20,6 +20,8 @@ package final class StickyCookieTable: Sendable {
     package let cookieName: [UInt8]
     /// Hashes of the backend names, used to choose a fallback backend.
     package let backendNameHashes: [UInt64]
+    private let siblings: [StickySettings.Sibling]
+    /// One signer per key of the key ring, for this pool and then for each sibling.
     private let signingKeys: [StickyCookieSigner]
     /// For each cookie signing key, a map from the hash that identifies a backend in cookies to the backend's index.
     private let backendIndexByTag: [[StickyCookieSigner.BackendTag: Int]]
@@ -35,8 +37,8 @@ package final class StickyCookieTable: Sendable {
     /// Whether the pool is shared with other cluster nodes, which may issue cookies for a new backend before this node
     /// knows it.
     private let isClustered: Bool
-    /// The cookie's lifetime in seconds, or nil for a session cookie.
-    private let cookieLifetimeSeconds: UInt32?
+    /// The cookie's lifetime in seconds in this pool and then in each sibling; nil for a session cookie.
+    private let cookieLifetimes: [UInt32?]
     private let cookieAttributes: Attributes
     /// The cookie's domain, where it depends on the request; nil otherwise.
     private let cookieDomainTemplate: CompiledTemplate?
@@ -59,27 +61,24 @@ package final class StickyCookieTable: Sendable {
         previous: StickyCookieTable? = nil
     ) {
         self.kind = sticky.kind
-        let name: String
-        switch sticky.kind {
-        case .cookie(let cookie):
-            name = cookie.name
-            self.cookieLifetimeSeconds = cookie.ttl.map { UInt32(clamping: $0.nanoseconds / 1_000_000_000) }
-            self.cookieDomainTemplate = cookie.domain.flatMap { CompiledTemplate($0, for: .text) }
-            self.cookieAttributes = Self.attributes(cookie)
-        case .appCookie(let application):
-            name = application
-            self.cookieLifetimeSeconds = nil
-            self.cookieAttributes = Attributes(secure: [], plain: [])
-            self.cookieDomainTemplate = nil
+        self.siblings = sticky.siblings
+        let name: String = sticky.cookieName ?? ""
+        self.cookieLifetimes = ([sticky.cookie] + sticky.siblings.map(\.cookie)).map { cookie in
+            cookie?.ttl.map { UInt32(clamping: $0.components.seconds) }
         }
+        self.cookieDomainTemplate = sticky.cookie?.domain.flatMap { CompiledTemplate($0, for: .text) }
+        self.cookieAttributes = sticky.cookie.map(Self.attributes) ?? Attributes(secure: [], plain: [])
         self.cookieName = Array(name.utf8)
-        let keys = keyRing.keys.map { StickyCookieSigner(secret: $0.secret, pool: pool, cookie: name) }
+        let keys: [StickyCookieSigner] = ([pool] + sticky.siblings.map(\.pool)).flatMap { pool in
+            keyRing.keys.map { StickyCookieSigner(secret: $0.secret, pool: pool, cookie: name) }
+        }
         self.signingKeys = keys
         self.keyRing = keyRing
         self.isClustered = isClustered
         let before = previous?.keyRing == keyRing && previous?.cookieName == self.cookieName ? previous : nil
+        let reusable: StickyCookieTable? = before?.siblings == sticky.siblings ? before : nil
         let tags = backendIndexByTag.map { backend in
-            before?.cookieTagsByBackendName[backend.name] ?? keys.map { $0.backendTag(forName: backend.name) }
+            reusable?.cookieTagsByBackendName[backend.name] ?? keys.map { $0.backendTag(forName: backend.name) }
         }
         self.cookieTagsByBackend = tags
         let cookieTagsByBackendName = Dictionary(
@@ -100,7 +99,9 @@ package final class StickyCookieTable: Sendable {
             Dictionary(entries.map { (key.backendTag(forName: $0), $1) }, uniquingKeysWith: { first, _ in first })
         }
         let left =
-            before?.cookieTagsByBackendName.filter { cookieTagsByBackendName[$0.key] == nil }.flatMap(\.value) ?? []
+            before?.cookieTagsByBackendName.filter { cookieTagsByBackendName[$0.key] == nil }.flatMap {
+                $0.value.prefix(keyRing.keys.count)
+            } ?? []
         let removedBackendTags = (before?.removedBackendTags ?? []).union(left).subtracting(tags.joined())
         self.removedBackendTags =
             removedBackendTags.count <= Self.maxRemovedBackendTags
@@ -147,7 +148,9 @@ package final class StickyCookieTable: Sendable {
                 guard self.cookieName.withUnsafeBytes({ pair.hasName($0) }) else { continue }
                 session.hasCookie = true
                 candidates += 1
-                guard candidates <= Self.maxCookiesExamined, session.backendIndex == nil else { continue }
+                guard candidates <= Self.maxCookiesExamined, session.backendIndex == nil || session.isFromSibling else {
+                    continue
+                }
                 self.readCookie(pair.value, now: now, into: &session)
             }
         }
@@ -180,13 +183,20 @@ package final class StickyCookieTable: Sendable {
         let (index, content) = (cookie.keyIndex, cookie.payload)
         // Clamp the cookie's age to zero, since the node that issued it may have a clock that runs ahead.
         let age = now > content.issuedAt ? now - content.issuedAt : 0
+        let (issuer, keyIndex): (Int, Int) = index.quotientAndRemainder(dividingBy: self.keyRing.keys.count)
+        let lifetime: UInt32 = self.cookieLifetimes[issuer] ?? .max
+        guard age <= lifetime, issuer == 0 || session.routingResult == .invalid else { return }
         session.issuedAt = content.issuedAt
-        if let lifetime = self.cookieLifetimeSeconds {
-            guard age <= lifetime else { return }
-            session.needsRenewal = age >= lifetime / 2
-        }
-        if index > 0 { session.needsRenewal = true }
+        session.needsRenewal = age >= lifetime / 2 || keyIndex > 0
         self.resolveBackend(content.backendTag, into: &session, signingKeyIndices: index...index)
+        guard issuer == 0 else {
+            if session.routingResult == .removed { session.routingResult = .invalid }
+            // A cookie with another path or domain can change independently, so this pool sets its own.
+            if case .cookie(let own) = self.kind, self.siblings[issuer - 1].cookie?.hasSameScope(as: own) == false {
+                session.needsRenewal = true
+            }
+            return
+        }
         let mayBeNewBackend =
             self.isClustered && age < Self.newBackendPropagationSeconds
             && !self.removedBackendTags.contains(content.backendTag)
@@ -206,7 +216,8 @@ package final class StickyCookieTable: Sendable {
     ) {
         for index in signingKeys ?? 0...(self.signingKeys.count - 1) {
             guard let backend = self.backendIndexByTag[index][tag] else { continue }
-            session.backendIndex = backend
+            (session.backendIndex, session.perAddressBackendIndices) = (backend, [])
+            session.isFromSibling = index >= self.keyRing.keys.count
             session.routingResult = .kept
             return
         }

@@ -41,6 +41,8 @@ package struct StickySession {
     package var backendIndex: Int?
     /// The indices of the per-address backends that replaced the cookie's backend when it gained multiple addresses.
     package var perAddressBackendIndices: [Int] = []
+    /// Whether another pool's cookie named the backend, so that a cookie of this pool takes precedence.
+    var isFromSibling: Bool = false
     /// When Apus issued the cookie, in Unix seconds.
     var issuedAt: UInt32 = 0
     /// The last cookie that was examined on the request's connection, if its signature is valid.

@@ -58,6 +58,7 @@ struct ConfigFragmentContent: Sendable {
                 pool.tls?.verifyDepth = trust.verifyDepth
                 return pool
             }
+            SharedCookies.link(&pools)
             let names = PoolNameResolver(forFragment: named.map(\.name), first: Self.firstPlaceholderPoolIndex)
             for entry in section.field("listeners")?.namedEntries("listeners", limit: listeners.count + 1) ?? [] {
                 read += readListener(entry, pools: names, listeners: listeners, of: fragment)

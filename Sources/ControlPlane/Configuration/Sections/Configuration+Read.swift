@@ -44,6 +44,8 @@ extension Configuration {
         let maps = readMaps(section, usedBy: listeners.flatMap(\.listener.routes))
         checkRouting(section, listeners: listeners, pools: pools, maps: maps, admin: written)
         checkStickySessionKeyFiles(section, pools: pools, cluster: cluster)
+        SharedCookies.link(&pools)
+        SharedCookies.check(pools, listeners: listeners.map(\.listener), at: section.field("pools"))
         checkQuorums(section, pools: pools)
         Route.OIDC.reportConflicts(in: listeners, cluster: cluster)
         let traces = section.readOptional("traces", TracingSettings.read)

@@ -88,7 +88,8 @@ extension Listener {
         var unsupported: [String] = []
         if pool.tls != nil { unsupported.append("tls") }
         if pool.proxyProtocolVersion != nil { unsupported.append("send_proxy") }
-        if pool.stickySessions != nil { unsupported.append("sticky") }
+        pools.requireAddressKey(ofPool: index, at: field)
+        if pool.stickySessions?.cookieName != nil { unsupported.append("sticky") }
         if pool.isHTTP2 { unsupported.append("protocol: h2") }
         if !unsupported.isEmpty {
             let keys = unsupported.joined(separator: " and ")

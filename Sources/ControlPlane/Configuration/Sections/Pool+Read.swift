@@ -40,6 +40,10 @@ extension Pool {
         // Join the pool name and its suffix with a dot instead of `@`, which is not allowed in the sticky cookie's name.
         let title = entry.name + (nameSuffix.map { "." + $0 } ?? "")
         pool.stickySessions = section.section("sticky").flatMap { StickySettings.read($0, poolName: title) }
+        if pool.singleActive != nil, pool.stickySessions?.table != nil {
+            section.field("sticky")?.entry("table")?
+                .reportError("has no effect with 'single_active', which uses one backend; remove it")
+        }
         pool.proxyProtocolVersion = section.choice("send_proxy")
         pool.tls = section.readOptional("tls") { [backends = pool.backends] in TLS.read($0, backends: backends) }
         pool.warnIfHealthCheckLacksHost(section)

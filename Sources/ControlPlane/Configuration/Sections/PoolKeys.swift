@@ -33,11 +33,12 @@ package enum PoolKeys {
     static let singleActive: [Key] = [
         Key("failback", .boolean, .rollouts), Key("quorum", .integer(1...1_024), .rollouts),
     ]
-    static let hashKey: [Key] = [
-        Key("header", .text, .tenants), Key("cookie", .text, .tenants),
-        Key("json_pointer", .string("a JSON pointer such as /user/plan"), .tenants),
-        Key("where", .named(.text), .tenants), Key("limit", .size(1...1 << 20), .tenants),
-    ]
+    static let headerOrCookie: [Key] = [Key("header", .text, .tenants), Key("cookie", .text, .tenants)]
+    static let hashKey: [Key] =
+        headerOrCookie + [
+            Key("json_pointer", .string("a JSON pointer such as /user/plan"), .tenants),
+            Key("where", .named(.text), .tenants), Key("limit", .size(1...1 << 20), .tenants),
+        ]
     static let backend: [Key] = [
         Key("address", address, .tenants), Key("name", .text, .backendLabels),
         Key("weight", .integer(0...Pool.Backend.maxWeight), .backendLabels),
@@ -93,7 +94,13 @@ package enum PoolKeys {
     static let slowStart: [Key] = [Key("window", .duration(.seconds(1) ... .seconds(3_600)), .tenants)]
     static let sticky: [Key] = [
         Key("cookie", .section(cookie), .tenants), Key("app_cookie", .section(appCookie), .tenants),
+        Key("table", .section(stickyTable), .tenants), Key("on_full", .cases(StickySettings.OnFull.self), .tenants),
         Key("key_file", .file, .rollouts), Key("drain_deadline", upToOneDay, .tenants),
+    ]
+    static let stickyTable: [Key] = [
+        Key("key", .list(.either(hashVariable, .section(headerOrCookie))), .tenants),
+        Key("ttl", .duration(.seconds(5) ... .seconds(86_400)), .tenants),
+        Key("limit", .integer(1...1_000_000), .tenants),
     ]
     static let cookie: [Key] = [
         Key("name", .text, .tenants), Key("ttl", .duration(.seconds(1) ... .seconds(365 * 86_400)), .tenants),

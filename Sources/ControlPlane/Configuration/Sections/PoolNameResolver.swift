@@ -52,7 +52,7 @@ struct PoolNameResolver {
 
     /// The index of the named pool for HTTP or UDP traffic, which cannot be held to a quorum.
     func poolIndex(_ field: ConfigurationValue) -> Int? {
-        guard let index = tcpPoolIndex(field) else { return nil }
+        guard let index = index(field) else { return nil }
         if hasQuorum(index) {
             field.reportError(
                 "\(field.value.displayText) has 'single_active.quorum', which only TCP listeners support; use 'protocol: tcp' or remove 'quorum'"
@@ -61,8 +61,25 @@ struct PoolNameResolver {
         return index
     }
 
-    /// The index of the named pool; reports an error and returns nil if it does not exist.
+    /// The index of the named pool for TCP traffic.
     func tcpPoolIndex(_ field: ConfigurationValue) -> Int? {
+        guard let index = index(field) else { return nil }
+        requireAddressKey(ofPool: index, at: field)
+        return index
+    }
+
+    /// Reports an error if a pool remembers only keys that TCP and UDP clients do not have.
+    func requireAddressKey(ofPool index: Int, at field: ConfigurationValue) {
+        guard pools.indices.contains(index), let keys = pools[index].stickySessions?.table?.keys, !keys.isEmpty,
+            !keys.contains(.clientIP)
+        else { return }
+        field.reportError(
+            "\(field.value.displayText) has a 'sticky.table.key' that only HTTP requests have; set it to client_ip"
+        )
+    }
+
+    /// The index of the named pool; reports an error and returns nil if it does not exist.
+    private func index(_ field: ConfigurationValue) -> Int? {
         guard let name = field.text(expecting: "the name of a pool") else { return nil }
         if let index = indicesByName[name] { return index }
         if reportsUnknownNames {

@@ -1,27 +1,43 @@
 extension StickySettings {
-    /// Parses a pool's `sticky`; nil unless exactly one of `cookie` and `app_cookie` is valid.
+    /// Parses a pool's `sticky`; nil unless exactly one of `cookie`, `app_cookie` and `table` is valid.
     static func read(_ section: ConfigurationSection, poolName: String) -> Self? {
         let deadline = section.duration("drain_deadline") ?? defaultDrainDeadline
         let keyFile = section.readOptional("key_file") { $0.readKeyFilePath() }
         let cookie = section.section("cookie").map { Cookie.read($0, poolName: poolName) }
         let appCookie = section.section("app_cookie")?
             .requiredField("name", hintIfMissing: "the application's cookie, such as SESSIONID")?.parseCookieName()
-        switch (section.field("cookie"), section.field("app_cookie")) {
-        case (_?, let app?):
-            app.reportError("'cookie' and 'app_cookie' are mutually exclusive; remove one")
+        let table: Table? = section.section("table").map(Table.read)
+        let onFull: OnFull = section.choice("on_full") ?? (table == nil ? .move : .wait)
+        let modes: [String] = ["cookie", "app_cookie", "table"].filter { section.field($0) != nil }
+        if modes.count > 1 {
+            section.field(modes[1])?.reportError("'\(modes[0])' and '\(modes[1])' are mutually exclusive; remove one")
             return nil
-        case (nil, nil):
-            section.field.reportError(
-                "needs 'cookie', such as {cookie: {ttl: 1h}}, or app_cookie with the application's cookie name"
-            )
-            return nil
-        default:
-            guard let kind = cookie.map(Kind.cookie) ?? appCookie.map(Kind.appCookie) else { return nil }
-            return Self(kind: kind, keyFile: keyFile, drainDeadline: deadline)
         }
+        if modes.isEmpty {
+            section.field.reportError("needs 'cookie', 'app_cookie' or 'table', such as {cookie: {ttl: 1h}}")
+        }
+        if table != nil {
+            section.field("key_file")?.reportError("signs cookies, which 'table' does not use; remove it")
+        }
+        let kind: Kind? = cookie.map(Kind.cookie) ?? appCookie.map(Kind.appCookie) ?? table.map(Kind.table)
+        return kind.map { Self(kind: $0, keyFile: keyFile, drainDeadline: deadline, onFull: onFull) }
     }
 
     private static var defaultDrainDeadline: Duration { .seconds(300) }
+}
+
+extension StickySettings.Table {
+    fileprivate static func read(_ section: ConfigurationSection) -> Self {
+        var table: Self = Self()
+        if let field = section.field("key") {
+            let sources: [ConfigurationValue] =
+                if case .list = field.value { field.list(of: "key sources", limit: 8) } else { [field] }
+            table.keys = sources.compactMap(Pool.HashKey.read)
+        }
+        table.ttl = section.duration("ttl") ?? table.ttl
+        table.limit = section.integer("limit") ?? table.limit
+        return table
+    }
 }
 
 extension StickySettings.Cookie {

@@ -75,6 +75,8 @@ package struct RequestDryRunReport: Codable, Sendable {
     package var pool: String?
     /// The route's `queue_priority`; nil if it is `normal`.
     package var queuePriority: String?
+    /// The backend that `sticky.table` remembers for the key, or else the one that the key would get.
+    package var stickyBackend: String?
     /// The request line and headers that a backend would receive.
     package var request: [String]?
     /// The timeouts of a forwarded request or connection in seconds, by configuration key.
@@ -89,6 +91,7 @@ package struct RequestDryRunReport: Codable, Sendable {
     private enum CodingKeys: String, CodingKey {
         case listener, client, route, filters, outcome, pool, request, timeouts, status, location, reason, notes
         case queuePriority = "queue_priority"
+        case stickyBackend = "sticky_backend"
         case skippedRoutes = "skipped_routes"
         case skippedRouteCount = "skipped_route_count"
     }
