@@ -6,23 +6,19 @@ import Synchronization
 /// A member pushes its changes to all others. Missed changes are pulled in order from a peer with a
 /// ``SharedTableCursor``. ``SharedTableValue`` resolves conflicts.
 package final class SharedTable: Sendable {
-    private struct Slot {
-        var value: SharedTableValue
-        var sequenceNumber: UInt64
-    }
-
     private struct Contents {
-        var slots: [SharedTableKey: Slot] = [:]
+        var slots: SharedTableLog = SharedTableLog()
         var bytes = 0
         /// The number of keys whose entries were all written automatically, rather than by a person's action such as `apus ban`.
         var automaticKeyCount = 0
-        var lastSequenceNumber: UInt64 = 0
+        /// A time before which no entry needs to be deleted.
+        var nextExpiry: UInt64 = .max
         /// The content of the most recently stored entry, kept so that the many entries with equal content can share
         /// its storage.
         var lastContent: [UInt8] = []
 
         mutating func remove(_ key: SharedTableKey) {
-            guard let value = slots.removeValue(forKey: key)?.value else { return }
+            guard let value = slots.remove(key) else { return }
             bytes -= value.contentSize
             if !value.hasManualEntry { automaticKeyCount -= 1 }
         }
@@ -35,11 +31,12 @@ package final class SharedTable: Sendable {
 
     private static let shardCount = 32
     /// The approximate size in bytes of one batch of replicated records, bounded so that it does not stall the gossip event loop.
-    private static let targetPageBytes = 512 << 10
+    private var targetPageBytes: Int { quota == nil ? 512 << 10 : 192 << 10 }
     private static let recordOverheadBytes = 48
 
     private let shards: [Shard] = (0..<SharedTable.shardCount).map { _ in Shard() }
     private let limits: (entries: Int, bytes: Int)
+    private let quota: SharedTableQuota?
     private let tableID: UInt64
     private let changeCount = Atomic<UInt64>(0)
     private let unsentRecords = Mutex<[SharedTableRecord]>([])
@@ -50,7 +47,17 @@ package final class SharedTable: Sendable {
     /// Creates a table limited to `entries` entries and `bytes` of content.
     ///
     /// `seed` is a nonzero random number.
-    package init(entries: Int, bytes: Int, seed: UInt64) {
+    package convenience init(entries: Int, bytes: Int, seed: UInt64) {
+        self.init(entries: entries, bytes: bytes, quota: nil, seed: seed)
+    }
+
+    /// Creates a table for entries without content that never evicts, and stores a new key only if `quota` admits it.
+    package convenience init(quota: SharedTableQuota, seed: UInt64) {
+        self.init(entries: .max, bytes: .max, quota: quota, seed: seed)
+    }
+
+    private init(entries: Int, bytes: Int, quota: SharedTableQuota?, seed: UInt64) {
+        self.quota = quota
         limits = (max(1, entries / Self.shardCount), bytes / Self.shardCount)
         tableID = seed
         (localChangeSignals, localChangeContinuation) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
@@ -79,17 +86,21 @@ package final class SharedTable: Sendable {
 
     /// Writes the entry that the closure derives from a key's value, unless the closure returns nil.
     ///
-    /// The new entry becomes the latest regardless of clock skew.
+    /// The new entry becomes the latest regardless of clock skew. Returns nil if nothing was written, as when a
+    /// ``SharedTableQuota`` already has `groupLimit` keys in the group of a new key.
     @discardableResult
-    package func update(_ key: SharedTableKey, _ makeEntry: (SharedTableValue?) -> SharedTableEntry?)
+    package func update(
+        _ key: SharedTableKey,
+        groupLimit: Int? = nil,
+        _ makeEntry: (SharedTableValue?) -> SharedTableEntry?
+    )
         -> SharedTableEntry?
     {
         let newEntry = shard(of: key).contents.withLock { contents -> SharedTableEntry? in
             let present = contents.slots[key]?.value
             guard var entry = makeEntry(present) else { return nil }
             if let present { entry.advanceTimestamps(past: present.latest) }
-            store(entry, at: key, in: &contents)
-            return entry
+            return store(entry, at: key, groupLimit: groupLimit, in: &contents) ? entry : nil
         }
         guard let newEntry else { return nil }
         enqueueForReplication([SharedTableRecord(key, newEntry)])
@@ -103,7 +114,7 @@ package final class SharedTable: Sendable {
     package func writeUnlessRevisionIsOlder(_ entry: SharedTableEntry, at key: SharedTableKey) -> [SharedTableRecord] {
         var entry = entry
         let isWritten = shard(of: key).contents.withLock { contents in
-            let present = contents.slots[key]?.value.latest ?? entry
+            let present = contents.slots[key]?.value?.latest ?? entry
             guard present.inlineValue <= entry.inlineValue else { return false }
             entry.writtenAt = max(entry.writtenAt, present.writtenAt)
             store(entry, at: key, in: &contents)
@@ -141,7 +152,14 @@ package final class SharedTable: Sendable {
         }
     }
 
-    private func store(_ entry: SharedTableEntry, at key: SharedTableKey, in contents: inout Contents) {
+    /// Merges an entry into its key's value, and returns false if the quota has no room for the key.
+    @discardableResult
+    private func store(
+        _ entry: SharedTableEntry,
+        at key: SharedTableKey,
+        groupLimit: Int? = nil,
+        in contents: inout Contents
+    ) -> Bool {
         var entry = entry
         if entry.content == contents.lastContent {
             entry.content = contents.lastContent
@@ -150,8 +168,12 @@ package final class SharedTable: Sendable {
         }
         let present = contents.slots[key]?.value
         let value = present?.merging(entry) ?? SharedTableValue(entry)
-        guard value != present else { return }
-        contents.remove(key)
+        guard value != present else { return true }
+        if present != nil {
+            contents.remove(key)
+        } else if quota?.admit(key, groupLimit: groupLimit) == false {
+            return false
+        }
         // Reserve an eighth of the entry limit for automatic entries, so that manual ones, such as an operator's bans,
         // cannot crowd them out.
         let countsTowardLimit = present == nil && (entry.isManual || contents.automaticKeyCount > limits.entries / 8)
@@ -163,10 +185,11 @@ package final class SharedTable: Sendable {
                 in: &contents
             )
         }
-        contents.lastSequenceNumber = changeCount.add(1, ordering: .relaxed).newValue
-        contents.slots[key] = Slot(value: value, sequenceNumber: contents.lastSequenceNumber)
+        contents.slots.append(value, at: key, sequenceNumber: changeCount.add(1, ordering: .relaxed).newValue)
+        contents.nextExpiry = min(contents.nextExpiry, value.latest.retainedUntil)
         contents.bytes += value.contentSize
         if !value.hasManualEntry { contents.automaticKeyCount += 1 }
+        return true
     }
 
     /// Evicts about one eighth of a shard's keys, starting with those that expire soonest.
@@ -174,8 +197,10 @@ package final class SharedTable: Sendable {
     /// If `manualEntries` is true, only keys with an entry made by a person, such as an operator's ban, are evicted; otherwise
     /// only the rest.
     private static func evictSoonestExpiring(amongManualEntries manualEntries: Bool, in contents: inout Contents) {
-        let candidates = contents.slots.compactMap { key, slot in
-            slot.value.hasManualEntry == manualEntries ? (key: key, end: slot.value.validUntil) : nil
+        var candidates: [(key: SharedTableKey, end: UInt64)] = []
+        contents.slots.scan { key, value, _ in
+            if value.hasManualEntry == manualEntries { candidates.append((key, value.validUntil)) }
+            return true
         }
         for (key, _) in candidates.sorted(by: { $0.end < $1.end }).prefix(contents.slots.count / 8 + 1) {
             contents.remove(key)
@@ -188,11 +213,20 @@ package final class SharedTable: Sendable {
         var didRemove = false
         for shard in shards {
             shard.contents.withLock { contents in
-                for key in contents.slots.compactMap({ $0.value.value.latest.retainedUntil <= now ? $0.key : nil }) {
+                guard contents.nextExpiry <= now else { return }
+                var (expired, next): ([SharedTableKey], UInt64) = ([], .max)
+                contents.slots.scan { key, value, _ in
+                    let end: UInt64 = value.latest.retainedUntil
+                    if end <= now { expired.append(key) } else { next = min(next, end) }
+                    return true
+                }
+                contents.nextExpiry = next
+                for key in expired {
                     contents.remove(key)
+                    quota?.release(key)
                     didRemove = true
                 }
-                if contents.slots.isEmpty { contents = Contents() }
+                if contents.slots.count == 0 { contents = Contents() } else { contents.slots.compactIfSparse() }
             }
         }
         return didRemove
@@ -205,7 +239,7 @@ package final class SharedTable: Sendable {
         unsentRecords.withLock { unsentRecords in
             let taken = Array(
                 unsentRecords.prefix(
-                    Self.recordCountFittingInPage(contentSizes: unsentRecords.lazy.map(\.entry.content.count))
+                    recordCountFittingInPage(contentSizes: unsentRecords.lazy.map(\.entry.content.count))
                 )
             )
             unsentRecords.removeFirst(taken.count)
@@ -215,31 +249,39 @@ package final class SharedTable: Sendable {
     }
 
     /// The number of records with these content sizes that fit in a page, at least one.
-    private static func recordCountFittingInPage(contentSizes: some Sequence<Int>) -> Int {
+    private func recordCountFittingInPage(contentSizes: some Sequence<Int>) -> Int {
         var (count, size) = (0, 0)
         for next in contentSizes {
             if size >= targetPageBytes { break }
-            (count, size) = (count + 1, size + recordOverheadBytes + next)
+            (count, size) = (count + 1, size + Self.recordOverheadBytes + next)
         }
         return count
     }
 
     /// Returns the next page of entries written after the cursor's position, in write order.
+    ///
+    /// The cost depends on the size of a page, not of the table.
     package func page(after cursor: SharedTableCursor) -> SharedTablePage {
         let (first, last) = (cursor.tableID == tableID ? cursor.lastSequenceNumber : 0, writeCount)
         var found: [(key: SharedTableKey, change: UInt64, size: Int)] = []
+        // Each shard contributes a little more than its part of a page. The page ends before the first change left out.
+        let perShard: Int = targetPageBytes / Self.recordOverheadBytes / Self.shardCount * 5 / 4
+        var end: UInt64 = last
         for shard in shards where first < last {
+            let limit: Int = found.count + perShard
             shard.contents.withLock { contents in
-                guard contents.lastSequenceNumber > first else { return }
-                for (key, slot) in contents.slots where slot.sequenceNumber > first && slot.sequenceNumber <= last {
-                    found.append((key, slot.sequenceNumber, slot.value.contentSize))
+                contents.slots.scan(after: first) { key, value, change in
+                    if found.count == limit { end = min(end, change - 1) }
+                    if change <= end { found.append((key, change, value.contentSize)) }
+                    return change <= end
                 }
             }
         }
+        found.removeAll { $0.change > end }
         found.sort { $0.change < $1.change }
-        let taken = found.prefix(Self.recordCountFittingInPage(contentSizes: found.lazy.map(\.size)))
+        let taken = found.prefix(recordCountFittingInPage(contentSizes: found.lazy.map(\.size)))
         var page = SharedTablePage(taken.flatMap { value(for: $0.key)?.records(for: $0.key) ?? [] })
-        page.hasMore = taken.count < found.count
+        page.hasMore = taken.count < found.count || end < last
         page.cursor.tableID = tableID
         page.cursor.lastSequenceNumber = page.hasMore ? taken.last?.change ?? first : last
         return page
@@ -252,10 +294,10 @@ package final class SharedTable: Sendable {
         for shard in shards where writeCount > sequenceNumber {
             var records: [SharedTableRecord] = []
             shard.contents.withLock { contents in
-                guard contents.lastSequenceNumber > sequenceNumber else { return }
-                for (key, slot) in contents.slots where slot.sequenceNumber > sequenceNumber {
-                    for entry in slot.value.earlierEntries { records.append(SharedTableRecord(key, entry)) }
-                    records.append(SharedTableRecord(key, slot.value.latest))
+                contents.slots.scan(after: sequenceNumber) { key, value, _ in
+                    for entry in value.earlierEntries { records.append(SharedTableRecord(key, entry)) }
+                    records.append(SharedTableRecord(key, value.latest))
+                    return true
                 }
             }
             if !records.isEmpty { body(records) }
