@@ -340,7 +340,8 @@ let package = Package(
                 [
                     "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "ClientLimits",
                     "Cryptography", "CZlib", "EventLoops", "Gossip", "Health", "HTTPWire", "Logs", "Multiplexing",
-                    "Proxy", "Routing", "Statistics", "Systemd", "TestSupport", "TestTraits", "TLS", "Tracing",
+                    "Proxy", "Routing", "SharedTables", "Statistics", "Systemd", "TestSupport", "TestTraits", "TLS",
+                    "Tracing",
                 ],
                 and: nio + nioEmbedded + tls + logging
             )

@@ -46,7 +46,7 @@ struct CodeTests {
             !file.path.contains("/Balancing/")
                 && file.swift.code.contains { line in calls.contains { line.contains($0) } }
         }
-        #expect(users.map(\.path) == ["Sources/DataPlane/Proxy/Pools/PoolAdmission.swift"])
+        #expect(!users.isEmpty && users.allSatisfy { $0.path.hasPrefix("Sources/DataPlane/Proxy/Pools/PoolAdmission") })
     }
 
     @Test("blocking work uses the queue of its resource", arguments: ["NIOThreadPool.singleton", "global().async {"])

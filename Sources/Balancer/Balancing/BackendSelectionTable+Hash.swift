@@ -103,7 +103,7 @@ extension BackendSelectionTable {
     }
 
     /// Returns the eligible backend with the best rendezvous score.
-    private func rendezvousWinner(
+    func rendezvousWinner(
         key: RendezvousTable.HashedRequestKey,
         nameHashes names: [UInt64],
         backendIndexAtPosition index: (Int) -> Int,

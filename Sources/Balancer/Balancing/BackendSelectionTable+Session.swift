@@ -12,11 +12,36 @@ extension BackendSelectionTable {
     package func acquire(stickyBackend index: Int, tried: TriedBackendIndices = TriedBackendIndices()) -> Bool {
         guard backendLoadsAndWeights.indices.contains(index), !tried.contains(index) else { return false }
         if backendLoadsAndWeights[index].maxInFlight > 0 { return tryAcquire(backendAt: index, tried: tried) }
-        guard stickyOnlyInFlightLimits.indices.contains(index), stickyOnlyInFlightLimits[index] > 0 else {
-            return false
-        }
-        return backendLoadsAndWeights[index].tryAcquire(
-            maxInFlight: min(stickyOnlyInFlightLimits[index], targetSharesView?.inFlightLimit(ofBackend: index) ?? .max)
+        let limit: Int32 = sessionLimit(ofBackend: index)
+        return limit > 0 && backendLoadsAndWeights[index].tryAcquire(maxInFlight: limit)
+    }
+
+    /// Whether a backend serves its sticky sessions, even if it is full now.
+    package func servesSessions(_ index: Int) -> Bool {
+        acceptsNewRequests(index)
+            || stickyOnlyInFlightLimits.indices.contains(index) && stickyOnlyInFlightLimits[index] > 0
+    }
+
+    /// Whether ``acquire(stickyBackend:tried:)`` would succeed now.
+    package func hasRoomForSession(_ index: Int) -> Bool {
+        inFlightCount(ofBackend: index) < Int(sessionLimit(ofBackend: index))
+    }
+
+    private func sessionLimit(ofBackend index: Int) -> Int32 {
+        if acceptsNewRequests(index) { return inFlightLimit(ofBackend: index) }
+        guard servesSessions(index) else { return 0 }
+        return min(stickyOnlyInFlightLimits[index], targetSharesView?.inFlightLimit(ofBackend: index) ?? .max)
+    }
+
+    /// Returns the active backend that ``acquire(hashKey:backendNameHashes:tried:)`` would pick if none were full.
+    package func backend(forHashKey key: UInt64, nameHashes: [UInt64], where isEligible: (Int) -> Bool = { _ in true })
+        -> Int?
+    {
+        rendezvousWinner(
+            key: RendezvousTable.HashedRequestKey(key),
+            nameHashes: nameHashes,
+            backendIndexAtPosition: { $0 },
+            where: { acceptsNewRequests($0) && isEligible($0) }
         )
     }
 

@@ -192,7 +192,8 @@ enum NodeMetricCatalog {
             "Responses that exceeded a limit of response_buffering.",
             by: "limit"
         ) { $0.responseBufferOverflows },
-        .counter("apus_sticky_requests_total", "Requests, by sticky cookie result.", by: "result") {
+        .gauge("apus_sticky_entries", "Keys remembered by sticky.table.") { $0.stickyEntryCount },
+        .counter("apus_sticky_requests_total", "Requests, by sticky session result.", by: "result") {
             $0.requestsByStickyOutcome
         },
         .counter("apus_mirrored_requests_total", "Requests mirrored to this pool.") { $0.mirroredRequests },

@@ -20,6 +20,20 @@ package struct AES128: Sendable {
         Self.apply(nettle_aes128_encrypt, encryptionContext, to: block)
     }
 
+    /// Returns half of the ciphertext of a zero-padded word, without allocating.
+    ///
+    /// Even with the key, only a search can recover the word.
+    package func truncatedEncryption(of word: UInt64) -> UInt64 {
+        var block: (UInt64, UInt64) = (word.littleEndian, 0)
+        withUnsafePointer(to: encryptionContext) { context in
+            withUnsafeMutableBytes(of: &block) { bytes in
+                let start: UnsafeMutablePointer<UInt8>? = bytes.baseAddress?.assumingMemoryBound(to: UInt8.self)
+                nettle_aes128_encrypt(context, Self.keyAndBlockSize, start, start)
+            }
+        }
+        return UInt64(littleEndian: block.0)
+    }
+
     package func decrypt(_ block: [UInt8]) -> [UInt8] {
         Self.apply(nettle_aes128_decrypt, decryptionContext, to: block)
     }

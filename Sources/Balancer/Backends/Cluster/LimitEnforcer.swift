@@ -189,8 +189,12 @@ final class LimitEnforcer: @unchecked Sendable {
         ranks[key.rawValue] = ranks.lazy.filter { !fullBackends.contains($0.key) }.map(\.value).min(
             by: context.precedes
         )
-        let waiterCount: Int = max(1, shared.queuedRequestCount)
+        // A request that waits for its sticky session's backend claims no slot of another.
+        var sessions: [UInt64: Int] = shared.queuedDemand.sessions.counts
+        let others: Int = shared.queuedRequestCount - sessions.values.reduce(0, +)
+        sessions[key.rawValue] = sessions.filter { !fullBackends.contains($0.key) }.values.reduce(0, +)
         for limit in pool.limits {
+            let waiterCount: Int = max(1, others + (sessions[limit.limitKey] ?? 0))
             limit.queuedRequests = ranks[limit.limitKey].map { (waiterCount, $0) }
             limit.meanRequestDuration = pool.holdTime.meanHoldTime
             self.stateMachine.reportUsageToCoordinator(of: limit)

@@ -37,6 +37,7 @@ package final class QueuedRequestBackendDemand: Sendable {
     ///
     /// They may skip ahead in the queue, since requests without such a session cannot use that backend.
     package let stickyRequestsAllowedToSkipQueue = NonBlockingSemaphore()
+    package let sessions: SessionWaiters = SessionWaiters()
     private let demandByEventLoop = Mutex<[Int: LoopDemand]>([:])
     private let awaitsClusterConnectionSlot = Atomic<Bool>(false)
     private let saturated: Atomic<Bool> = Atomic(false)
@@ -85,6 +86,7 @@ package final class QueuedRequestBackendDemand: Sendable {
     /// value.
     func firstRankByBackend(by precedes: (Microseconds, Microseconds) -> Bool) -> [UInt64: Microseconds] {
         var ranks: [UInt64: Microseconds] = [:]
+        for queue in self.sessions.firstQueues { ranks[queue.backend.gossipID.rawValue] = Int(queue.rank / 1_000) }
         for demand in self.demandByEventLoop.withLock({ Array($0.values) }) {
             for waiter in demand.waiters {
                 let rank: Microseconds = Int(waiter.rank / 1_000)

@@ -25,6 +25,10 @@ package final class PoolBackendList: Sendable {
     package let mayBeMissingBackends: Bool
     /// Maps sticky cookies to backends; nil without a sticky cookie.
     package let stickyTable: StickyCookieTable?
+    /// Maps remembered keys to backends; nil without `sticky.table`.
+    package let keyTable: StickyKeyTable?
+    /// The hashes of the backend names, by which sticky sessions are placed; empty without sticky sessions.
+    package let nameHashes: [UInt64]
     /// Whether load balancing uses the in-flight request counts of all cluster members rather than only this node's.
     package let usesClusterWideLoad: Bool
     /// Whether the pool or any backend has a `max_connections`, so that a request may have to wait.
@@ -91,6 +95,10 @@ package final class PoolBackendList: Sendable {
             keys.count <= Self.maxBackendsForLinearSearch
             ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
         self.mayBeMissingBackends = configuredBackends.isEmpty || configuredBackends.contains(where: \.isUnresolved)
+        self.nameHashes = pool.stickySessions == nil ? [] : configuredBackends.map { XXH64.hash($0.name) }
+        self.keyTable = pool.stickySessions?.table.map {
+            StickyKeyTable($0, pool: pool.name, backends: configuredBackends, previous: previous?.keyTable)
+        }
         self.stickyTable = stickyKeys.flatMap { ring in
             pool.stickySessions.flatMap {
                 $0.cookieName == nil

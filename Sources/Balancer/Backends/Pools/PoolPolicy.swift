@@ -35,9 +35,13 @@ package struct PoolPolicy: Sendable, Equatable {
     package let checksOnEveryNode: Bool
     /// Whether sticky sessions stay on a backend that is draining or has weight 0.
     package let keepsDrainingSessions: Bool
+    package let isSticky: Bool
+    /// Whether a sticky session waits for its backend while that is full.
+    package let sessionsWait: Bool
 
     init(_ pool: Pool) {
         self.eligibility = pool.singleActive != nil ? .singleActive : pool.isStrict ? .strict : .lenient
+        (self.isSticky, self.sessionsWait) = (pool.stickySessions != nil, pool.stickySessions?.onFull == .wait)
         let trustsOnlyChecks: Bool
         switch self.eligibility {
         case .lenient: (trustsOnlyChecks, self.keepsDrainingSessions) = (false, true)

@@ -29,6 +29,8 @@ package final class PoolSnapshot: Sendable {
     package let isDrainingByBackend: [Bool]
     /// Whether each backend's TCP streams must be closed.
     package let shouldCloseTCPStreamsByBackend: [Bool]
+    /// The backends that keep their sticky sessions while their first health check is pending.
+    package let uncheckedStickyBackends: Set<Int>
     /// Whether the queue is adaptive and overloaded.
     package let servesNewestFirst: Bool
     /// Whether the pool routes by zone, so that event loops measure round-trip times.
@@ -48,6 +50,7 @@ package final class PoolSnapshot: Sendable {
         keepsIdleConnectionsByBackend: [Bool],
         isDrainingByBackend: [Bool],
         shouldCloseTCPStreamsByBackend: [Bool],
+        uncheckedStickyBackends: Set<Int> = [],
         servesNewestFirst: Bool = false,
         hasZones: Bool = false,
         alwaysLeavesDownBackends: Bool = false,
@@ -62,6 +65,7 @@ package final class PoolSnapshot: Sendable {
         self.keepsIdleConnectionsByBackend = keepsIdleConnectionsByBackend
         self.isDrainingByBackend = isDrainingByBackend
         self.shouldCloseTCPStreamsByBackend = shouldCloseTCPStreamsByBackend
+        self.uncheckedStickyBackends = uncheckedStickyBackends
         self.servesNewestFirst = servesNewestFirst
         self.hasZones = hasZones
         self.alwaysLeavesDownBackends = alwaysLeavesDownBackends

@@ -9,17 +9,21 @@ import Health
 ///
 /// `wall` is Unix time in milliseconds, the clock used for override timestamps.
 extension SupervisedBackend {
-    /// Whether sticky sessions may continue: the backend is healthy, and has weight 0 or is draining within the
-    /// deadline.
+    /// Whether sticky sessions may continue: the backend awaits its first check, or is healthy and has weight 0 or is
+    /// draining within the deadline.
     func mayKeepStickySessions(of pool: Pool, policy: PoolPolicy, unixMilliseconds: UInt64) -> Bool {
         if self.isRechecking { return self.keepsStickySessions }
-        guard let sticky = pool.stickySessions, self.overrides.isDraining || self.weight == 0 else { return false }
+        guard let sticky = pool.stickySessions, self.overrides.isDraining || self.weight == 0 || self.awaitsFirstCheck
+        else { return false }
         guard policy.keepsDrainingSessions else { return false }
         var condition = self.healthInputs
         condition.isDraining = false
+        if self.awaitsFirstCheck { condition.healthCheckState = .up }
         return condition.isUsable
             && self.drainEndUnixMilliseconds(timeout: sticky.drainDeadline).map { unixMilliseconds < $0 } ?? true
     }
+
+    var awaitsFirstCheck: Bool { self.healthState?.state == .unchecked && self.healthState?.isRechecking == false }
 
     /// Whether TCP streams must close, because the backend is replaced, is down and the pool closes them, or is past
     /// its drain deadline.
@@ -28,6 +32,8 @@ extension SupervisedBackend {
     func mustCloseTCPStreams(of pool: Pool, unixMilliseconds: UInt64) -> Bool {
         guard !self.isUsable else { return false }
         if self.isReplaced || self.isDown && pool.onBackendDown == .close { return true }
+        // Clients with a remembered key would reconnect to the same backend.
+        if self.keepsStickySessions, pool.stickySessions?.table != nil { return false }
         return self.drainEndUnixMilliseconds(timeout: pool.drainDeadline).map { $0 <= unixMilliseconds } ?? false
     }
 

@@ -16,7 +16,7 @@ extension PoolSupervisor {
     var hasDefaultEjections: Bool { self.sharedPool.configuration.passiveHealth?.hasExplicitTimes == false }
 
     /// Whether a reduced weight keeps requests from a backend, which it does not for hash keys and sticky sessions.
-    private var weightsSuffice: Bool { self.policy.weighsFailures && self.backendList.stickyTable == nil }
+    private var weightsSuffice: Bool { self.policy.weighsFailures && !self.policy.isSticky }
 
     private func needsAllBackends(under conditions: PoolWeigher.Conditions) -> Bool {
         self.weigher?.isOverloaded == true || conditions.isQueueing && self.weightsSuffice

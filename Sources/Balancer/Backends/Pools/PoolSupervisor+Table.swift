@@ -55,6 +55,12 @@ extension PoolSupervisor {
         self.sharedPool.uncheckedBackendCount.withLockedValue { $0 = unchecked }
     }
 
+    var uncheckedStickyBackends: Set<Int> {
+        Set(
+            self.backends.indices.filter { self.backends[$0].keepsStickySessions && self.backends[$0].awaitsFirstCheck }
+        )
+    }
+
     /// Returns the entries for the selection table, without their ratings.
     func backupTiers(now: Duration) -> BackupTiers {
         BackupTiers(

@@ -225,6 +225,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             keepsIdleConnectionsByBackend: flagsByBackend { $0.isUsable || $0.keepsStickySessions },
             isDrainingByBackend: flagsByBackend { $0.state == .draining },
             shouldCloseTCPStreamsByBackend: flagsByBackend(\.shouldCloseTCPStreams),
+            uncheckedStickyBackends: self.uncheckedStickyBackends,
             servesNewestFirst: self.queueOverload.endsAt != nil
                 && self.sharedPool.configuration.queue.order == .adaptive,
             hasZones: self.zoneMap != nil,

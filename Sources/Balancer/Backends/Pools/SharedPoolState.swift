@@ -224,6 +224,12 @@ package final class SharedPoolState: Sendable {
         return true
     }
 
+    /// Reserves a queue slot for a request that waits for its sticky session's backend; returns false if there is none.
+    package func tryEnterSessionQueue(priority: QueuePriority, awaitsQuota: Bool) -> Bool {
+        let extra: Int = awaitsQuota ? QueuedRequestBackendDemand.maxExtraWaitersForClusterSlots : 0
+        return self.waiters.tryAdd(priority, limit: self.settings.maxQueuedRequests + extra)
+    }
+
     /// Sets the rank of an event loop's first queued request.
     package func setFirstRank(_ rank: UInt64, loop: Int) {
         self.firstWaiterByLoop[loop].rank.store(rank, ordering: .sequentiallyConsistent)

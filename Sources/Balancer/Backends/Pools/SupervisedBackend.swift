@@ -108,7 +108,7 @@ package struct SupervisedBackend: Sendable {
             return verdict
         }
         // A backend that was already serving starts as up, until the newly configured health check marks it down.
-        let wasInUse = former.map { $0.isUsable || $0.keepsStickySessions } ?? false
+        let wasInUse = former.map { $0.isUsable || $0.keepsStickySessions && !$0.awaitsFirstCheck } ?? false
         return BackendHealthConsensus(
             nodeName: context.nodeName,
             timing: timing,

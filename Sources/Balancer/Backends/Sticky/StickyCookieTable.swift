@@ -13,13 +13,11 @@ package final class StickyCookieTable: Sendable {
     private static let maxCookiesExamined = 4
     /// The maximum number of cookie hashes that are remembered for backends removed from the pool.
     private static let maxRemovedBackendTags = 1_024
-    /// The time within which all nodes of a cluster learn of a new backend.
-    private static let newBackendPropagationSeconds: UInt32 = 60
 
     let kind: StickySettings.Kind
     package let cookieName: [UInt8]
-    /// Hashes of the backend names, used to choose a fallback backend.
-    package let backendNameHashes: [UInt64]
+    /// Hashes of the backend names, used to choose among per-address backends.
+    let backendNameHashes: [UInt64]
     private let siblings: [StickySettings.Sibling]
     /// One signer per key of the key ring, for this pool and then for each sibling.
     private let signingKeys: [StickyCookieSigner]
@@ -187,7 +185,7 @@ package final class StickyCookieTable: Sendable {
         let lifetime: UInt32 = self.cookieLifetimes[issuer] ?? .max
         guard age <= lifetime, issuer == 0 || session.routingResult == .invalid else { return }
         session.issuedAt = content.issuedAt
-        session.needsRenewal = age >= lifetime / 2 || keyIndex > 0
+        session.needsRenewal = lifetime < .max && age >= lifetime / 2 || keyIndex > 0
         self.resolveBackend(content.backendTag, into: &session, signingKeyIndices: index...index)
         guard issuer == 0 else {
             if session.routingResult == .removed { session.routingResult = .invalid }
@@ -198,7 +196,7 @@ package final class StickyCookieTable: Sendable {
             return
         }
         let mayBeNewBackend =
-            self.isClustered && age < Self.newBackendPropagationSeconds
+            self.isClustered && age < StickySession.newBackendPropagationSeconds
             && !self.removedBackendTags.contains(content.backendTag)
         if session.routingResult == .removed, mayBeNewBackend {
             session.mayNameBackendNotYetKnown = true

@@ -4,7 +4,7 @@ package import HTTPWire
 
 /// A request's sticky session and the result of routing it.
 package struct StickySession {
-    /// The outcome of sticky routing, as labelled in metrics.
+    /// The outcome of sticky routing, as labelled in metrics; a remembered key counts as a cookie.
     package enum Result: UInt8, CaseIterable {
         /// The backend named by the cookie responded.
         case kept
@@ -22,6 +22,8 @@ package struct StickySession {
         case full
         /// The cookie's backend was tried and did not respond.
         case failed
+        /// The key is new, and `sticky.table` has no room for it.
+        case tableFull
 
         package var name: StaticString {
             switch self {
@@ -33,9 +35,13 @@ package struct StickySession {
             case .drained: "drained"
             case .full: "full"
             case .failed: "failed"
+            case .tableFull: "table_full"
             }
         }
     }
+
+    /// The time within which all nodes of a cluster learn of a new backend.
+    package static var newBackendPropagationSeconds: UInt32 { 60 }
 
     /// The index of the backend named by a valid cookie.
     package var backendIndex: Int?
@@ -60,6 +66,8 @@ package struct StickySession {
     ///
     /// If so, the cookie is not replaced when this node uses another backend.
     package var mayNameBackendNotYetKnown = false
+
+    package init() {}
 
     /// Returns a hash that distinguishes sessions of one backend.
     ///

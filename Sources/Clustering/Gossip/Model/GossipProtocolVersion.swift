@@ -12,8 +12,8 @@ package enum GossipProtocolVersion {
     ///
     /// 2 adds the number itself, 3 connectivity surveys, 4 backend additions and removals, 5 peer DNS lookups, 6
     /// certificate sharing and peer queries, 7 peer queries with a topic, 8 balancing messages, 9 response times,
-    /// adaptive queues and `single_active`, and 10 expiring counts, quorums and queue priorities.
-    package static let current: UInt8 = 10
+    /// adaptive queues and `single_active`, 10 expiring counts, quorums and queue priorities, and 11 sticky tables.
+    package static let current: UInt8 = 11
     /// The first version that supports connectivity surveys.
     static let firstWithConnectivitySurveys: UInt8 = 3
     /// The first gossip protocol version that supports adding and removing backends at runtime.
@@ -34,6 +34,8 @@ package enum GossipProtocolVersion {
     package static let firstWithSlowMembers: UInt8 = 9
     /// The first version that takes part in choosing active backends.
     package static let firstWithSingleActive: UInt8 = 9
+    /// The first version that replicates the keys of `sticky.table`.
+    package static let firstWithStickyTables: UInt8 = 11
     /// The first version that tolerates a byte budget for load reports.
     static let firstWithLoadBudget: UInt8 = 9
     /// The first version that expires counts, and so needs no load report entry for an idle backend.

@@ -4,7 +4,7 @@ import Rollouts
 import ServiceLifecycle
 
 /// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions, rollouts, active
-/// backends and moving client connections between hosts.
+/// backends, sticky keys and moving client connections between hosts.
 struct AuxiliaryClusterServices: Sendable {
     private let rpc: MemberRPC
     private let proxy: ProxyServer
@@ -12,6 +12,7 @@ struct AuxiliaryClusterServices: Sendable {
     private let requestInspection: RequestInspectionService
     private let oidcSessions: OIDCSessionService
     private let singleActive: SingleActiveService
+    private let stickyKeys: StickyKeyService
     private let startupSyncBarrier: StartupStateSyncBarrier
     private let rolloutService: RolloutService
     private let drainAndRebalancingServices: [any Service]
@@ -33,9 +34,10 @@ struct AuxiliaryClusterServices: Sendable {
         self.requestInspection = RequestInspectionService(of: proxy, rpc: part.rpc)
         self.oidcSessions = OIDCSessionService(proxy.oidcSessions, part)
         self.singleActive = SingleActiveService(part, parts)
+        self.stickyKeys = StickyKeyService(proxy.stickyKeys, part)
         self.startupSyncBarrier = StartupStateSyncBarrier(
             banService: self.banService,
-            sessions: self.oidcSessions,
+            sessions: [self.oidcSessions.replicator, self.stickyKeys.replicator],
             readiness: parts.readiness,
             part
         )
@@ -46,11 +48,12 @@ struct AuxiliaryClusterServices: Sendable {
         await self.banService.loadSavedBansAndBlocklists()
         await self.oidcSessions.replicator.restore()
         await self.singleActive.replicator.restore()
+        await self.stickyKeys.replicator.restore()
     }
 
     var services: [any Service] {
         [self.banService, self.requestInspection, self.oidcSessions, self.startupSyncBarrier, self.rolloutService]
-            + [self.singleActive] + self.drainAndRebalancingServices
+            + [self.singleActive, self.stickyKeys] + self.drainAndRebalancingServices
     }
 
     func shutDown() { self.rpc.shutDown() }

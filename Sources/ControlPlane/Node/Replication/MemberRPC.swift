@@ -80,10 +80,11 @@ final class MemberRPC: Sendable {
     /// The sorted names of the live members that can receive confidential RPC requests.
     var membersWithEncryptedRPC: [String] { self.hasClusterKey ? self.membersSupportingRPC : [] }
 
-    private var membersSupportingRPC: [String] {
-        self.liveMembers.filter { $0.protocolNumber ?? 0 >= GossipProtocolVersion.firstWithQueryTopics }.map(
-            \.identity.name
-        )
+    private var membersSupportingRPC: [String] { self.members(supporting: GossipProtocolVersion.firstWithQueryTopics) }
+
+    /// The sorted names of the other live members that have announced at least this protocol version.
+    func members(supporting version: UInt8) -> [String] {
+        self.liveMembers.filter { $0.protocolNumber ?? 0 >= version }.map(\.identity.name)
     }
 
     /// Returns the names of the live members that did not respond.

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import Gossip
 import Logging
 import NIOConcurrencyHelpers
 import SharedTables
@@ -8,8 +9,8 @@ import SharedTables
 final class SharedTableReplicator: Sendable {
     /// The interval for fetching shared table changes from another cluster member, and for saving changes to disk.
     private static let syncInterval = Duration.seconds(5)
-    /// The number of sync intervals between deletions of expired entries.
-    private static let syncIntervalsPerExpirySweep = 12
+    /// The number of sync intervals between checks whether the file needs compaction.
+    private static let syncIntervalsPerCompactionCheck = 12
     /// The bytes of state file size that add one sync interval to the minimum time between compactions.
     ///
     /// Larger files are thus rewritten less often.
@@ -18,11 +19,12 @@ final class SharedTableReplicator: Sendable {
     private struct Environment: TableReplicaEnvironment {
         let tableName: String
         let rpc: MemberRPC
+        let minVersion: UInt8
         let saveRequests = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
         let start = ContinuousClock.now
 
         var localName: String { self.rpc.localNodeName }
-        var peerNames: [String] { self.rpc.membersWithEncryptedRPC }
+        var peerNames: [String] { self.rpc.hasClusterKey ? self.rpc.members(supporting: self.minVersion) : [] }
         var now: UInt64 { WallClock.unixMilliseconds }
         var uptime: Duration { .now - self.start }
 
@@ -54,9 +56,15 @@ final class SharedTableReplicator: Sendable {
 
     /// Creates a replicator.
     ///
-    /// `name`, such as `bans`, names both the file and the RPC topics.
-    init(_ table: SharedTable, name: String, _ context: Node.ClusterContext) {
-        (self.environment, self.logger) = (Environment(tableName: name, rpc: context.rpc), context.logger)
+    /// `name`, such as `bans`, names both the file and the RPC topics. Members below `minVersion` lack the table.
+    init(
+        _ table: SharedTable,
+        name: String,
+        minVersion: UInt8 = GossipProtocolVersion.firstWithQueryTopics,
+        _ context: Node.ClusterContext
+    ) {
+        self.environment = Environment(tableName: name, rpc: context.rpc, minVersion: minVersion)
+        self.logger = context.logger
         self.path = StateFile.path(
             name,
             node: context.name,
@@ -135,8 +143,9 @@ final class SharedTableReplicator: Sendable {
         var (intervals, hasGarbage) = (0, false)
         while (try? await Task.sleep(for: Self.syncInterval)) != nil {
             intervals += 1
-            if intervals.isMultiple(of: Self.syncIntervalsPerExpirySweep) {
-                hasGarbage = self.replica.removeExpired() || store.hasAppendedSinceCompaction || hasGarbage
+            if self.replica.removeExpired() { hasGarbage = true }
+            if intervals.isMultiple(of: Self.syncIntervalsPerCompactionCheck) {
+                hasGarbage = store.hasAppendedSinceCompaction || hasGarbage
                 if hasGarbage, intervals > store.fileSize / Self.fileBytesPerCompactionDelayStep {
                     self.state.withLockedValue { $0.isCompactionDue = true }
                     (intervals, hasGarbage) = (0, false)

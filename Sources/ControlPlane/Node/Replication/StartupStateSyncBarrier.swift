@@ -5,7 +5,7 @@ import NIOConcurrencyHelpers
 import ServiceLifecycle
 import SharedTables
 
-/// Delays a node's startup, for a bounded time, until it has the cluster's bans and OIDC sessions and its blocklists.
+/// Delays a node's startup, for a bounded time, until it has the cluster's shared tables and its blocklists.
 final class StartupStateSyncBarrier: Service {
     /// How long a starting node waits for blocklists of which it has no copy.
     private static let blocklistTimeout = Duration.seconds(5)
@@ -29,11 +29,14 @@ final class StartupStateSyncBarrier: Service {
     /// Signals the service's task to download the IP blocklists that startup is waiting for.
     private let blocklistLoadRequests = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
 
-    init(banService: BanService, sessions: OIDCSessionService, readiness: NodeReadiness, _ part: Node.ClusterContext) {
+    init(
+        banService: BanService,
+        sessions: [SharedTableReplicator],
+        readiness: NodeReadiness,
+        _ part: Node.ClusterContext
+    ) {
         (self.banService, self.readiness, self.rpc, self.logger) = (banService, readiness, part.rpc, part.logger)
-        self.replicas = [banService.replicators.clients, banService.replicators.networks, sessions.replicator].map(
-            \.replica
-        )
+        self.replicas = ([banService.replicators.clients, banService.replicators.networks] + sessions).map(\.replica)
         self.joinTimeout = part.configuration.cluster?.joinTimeout ?? .zero
         self.state = NIOLockedValueBox(State(isWaitingForTables: part.rpc.hasClusterKey))
         readiness.delayStartupForSharedState { [weak self] in self?.pendingStateDescription() }
@@ -82,13 +85,13 @@ final class StartupStateSyncBarrier: Service {
         // Skip the warning if no members were found, since the cluster service already logs that.
         guard wasWaiting, !self.rpc.liveMembers.isEmpty else { return }
         self.logger.warning(
-            "cannot copy bans and OIDC sessions from members within join_timeout; using the stored ones"
+            "cannot copy bans and sessions from members within join_timeout; using the stored ones"
         )
     }
 
-    /// Names the bans, OIDC sessions or blocklists that startup is still waiting for, if any.
+    /// Names the bans, sessions or blocklists that startup is still waiting for, if any.
     private func pendingStateDescription() -> String? {
-        if self.state.withLockedValue({ $0.isWaitingForTables }) { return "bans and OIDC sessions" }
+        if self.state.withLockedValue({ $0.isWaitingForTables }) { return "bans and sessions" }
         let names = self.banService.loadingBlocklists.map(\.name).joined(separator: ", ")
         guard !names.isEmpty else { return nil }
         let deadline = self.state.withLockedValue { state in

@@ -142,6 +142,7 @@ extension DatagramSession {
     /// Returns the reason on failure, or nil on success.
     private func connectToBackend(mayRetryFailedBackends: Bool, now: UInt64) -> DeliveryResult? {
         var mayRetryFailedBackends = mayRetryFailedBackends && !self.triedBackends.isEmpty
+        self.stickySession = .make(for: self.addressPair.client.address, in: self.pool.current)
         while true {
             switch self.pool.admission.admit(.udpSession, self.pickContext, now: now) {
             case .lease(let lease):
@@ -152,6 +153,8 @@ extension DatagramSession {
                 do throws(DatagramSocket.Failure) {
                     try self.connect(backend)
                     self.lease = consume lease
+                    self.stickySession?.connected(to: backend)
+                    self.stickySession?.countResult(at: backend, in: self.pool)
                     return nil
                 } catch {
                     backend.counts.connectFailures &+= 1
@@ -213,6 +216,7 @@ extension DatagramSession {
     private var pickContext: BackendPickContext {
         BackendPickContext(
             hashKey: HashKeySource.clientAddressHashKey(self.addressPair.client.address),
+            stickySession: self.stickySession,
             triedBackends: self.triedBackends
         )
     }

@@ -34,6 +34,7 @@ final class DatagramSession: SocketEventSource {
     var lease: BackendLease?
     /// The backends that have failed since the last response.
     var triedBackends = TriedBackends()
+    var stickySession: SessionAffinity?
     /// The client's first datagram, buffered for failover until a response arrives.
     var firstDatagramForFailover: [UInt8]?
     /// The datagrams buffered while the session waits for quota under a cluster-wide connection limit.
@@ -163,6 +164,7 @@ final class DatagramSession: SocketEventSource {
         self.isEnded = true
         self.discardPendingDatagrams()
         self.releaseBackend(now: now)
+        self.stickySession = nil
         self.pool.metrics.requestBytes &+= self.requestBytes
         self.pool.metrics.responseBytes &+= self.responseBytes
         self.writeAccessLog(reason, now: now)

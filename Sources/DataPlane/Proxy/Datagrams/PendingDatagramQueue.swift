@@ -42,7 +42,8 @@ extension DatagramSession {
             self.listener.countDroppedDatagrams(datagrams.count, .noBackend)
         }
         guard held.quotaWaiter == nil else { return }
-        held.quotaWaiter = QuotaWaiter(in: self.pool, tried: self.triedBackends, now: now) {
+        let preferred: PerLoopBackendState? = self.stickySession?.stickyBackend
+        held.quotaWaiter = QuotaWaiter(in: self.pool, tried: self.triedBackends, preferred: preferred, now: now) {
             self.trySendPendingDatagrams()
         } onFailure: {
             self.end(.backendsFull, now: self.listener.worker.now)

@@ -135,6 +135,9 @@ struct ConnectionHandlingDryRun {
         // origin.
         if self.explanation.route?.source == nil { self.explanation.route?.source = pool.shared.configuration.origin }
         (self.explanation.outcome, self.explanation.pool) = (.forward, pool.settings.name)
+        self.explanation.stickyBackend = SessionAffinity.make(for: self.request.clientAddress, in: pool)?.explainKey(
+            in: pool
+        )
         let settings: ListenerSettings = self.listener.current.settings
         if let sessions = settings.udpSessionSettings {
             return self.explanation.setTimeouts(["timeouts.idle": sessions.idleTimeout])

@@ -122,6 +122,9 @@ final class HTTPRequestDryRun {
         case .pool:
             (self.explanation.outcome, self.explanation.pool) = (.forward, exchange.pool?.settings.name)
             if let pool = exchange.pool { self.explanation.setTimeouts(of: exchange, in: pool) }
+            self.explanation.stickyBackend = exchange.pool.flatMap {
+                exchange.pickContext.stickySession?.explainKey(in: $0)
+            }
             let priority: QueuePriority = exchange.pickContext.priority
             if priority != .normal { self.explanation.queuePriority = priority.name }
             self.explanation.request = exchange.requestHead.map(self.redactedLines(of:))

@@ -77,6 +77,7 @@ package final class OverloadMonitor: Sendable {
             worker.requestBufferUsage.setLimit(min(bytes / 8, Self.maxRequestBufferBytesPerLoop * self.workers.count))
             worker.responseBufferUsage.setLimit(bytes / 4)
             worker.replayBufferUsage.setLimit(bytes / 8)
+            worker.stickyKeys.store.setMemoryLimit(bytes / 8)
         }
         return self.optionalMemory.update(usedBytes: ProcessLimits.anonymousMemoryBytes ?? 0, limit: bytes)
     }

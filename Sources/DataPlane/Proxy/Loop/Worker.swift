@@ -38,6 +38,7 @@ final class Worker: @unchecked Sendable {
     let filterResources: PerLoopFilterResources
     let requestRecorder = FinishedRequestRecorder()
     let observations: ObservationBuffer
+    let stickyKeys: OpenStickyKeys
     var spanBuffer = PerLoopSpanBuffer()
     /// The loop's UDP state; nil in tests without real sockets.
     let udpListeners: PerLoopUDPListeners?
@@ -93,6 +94,7 @@ final class Worker: @unchecked Sendable {
         self.monotonicClock = wallClock
         self.connector = connector
         self.observations = ObservationBuffer(eventLoop: eventLoop)
+        self.stickyKeys = OpenStickyKeys(eventLoop: eventLoop)
         self.filterResources = PerLoopFilterResources(eventLoop: eventLoop)
         self.timers = TimerWheel(eventLoop: eventLoop, clock: wallClock)
         self.random = FastRandomGenerator(seed: seed)
@@ -108,6 +110,7 @@ final class Worker: @unchecked Sendable {
             self.requestBufferUsage = first.requestBufferUsage
             self.responseBufferUsage = first.responseBufferUsage
             self.replayBufferUsage = first.replayBufferUsage
+            self.stickyKeys.store = first.stickyKeys.store
             self.clients.capacity.halfClosedClients = first.clients.capacity.halfClosedClients
             self.clients.capacity.rejectionsInProgress = first.clients.capacity.rejectionsInProgress
         }
@@ -279,8 +282,17 @@ final class Worker: @unchecked Sendable {
 
     /// Wakes another event loop to dispatch its queued requests for a pool.
     func wakeQueuedRequests(in sharedPool: SharedPoolState, onLoop loopIndex: Int) {
-        let other = self.allWorkers[loopIndex]
-        other.eventLoop.execute { other.perLoopState(of: sharedPool)?.admission.dispatchQueueOrWakeOtherLoop() }
+        self.withAdmission(of: sharedPool, onLoop: loopIndex) { $0.dispatchQueueOrWakeOtherLoop() }
+    }
+
+    /// Runs `body` with a pool's admission on another event loop.
+    func withAdmission(
+        of sharedPool: SharedPoolState,
+        onLoop loopIndex: Int,
+        _ body: @escaping @Sendable (PoolAdmission) -> Void
+    ) {
+        let other: Worker = self.allWorkers[loopIndex]
+        other.eventLoop.execute { if let pool = other.perLoopState(of: sharedPool) { body(pool.admission) } }
     }
 
     /// Calls the event source's `iterationEnded()` at the end of the current event loop iteration.

@@ -11,8 +11,11 @@ import NIOCore
 struct PoolAdmission {
     /// The state that a pool stores for its admission.
     final class State {
-        fileprivate let inFlight: PerLoopPoolInFlightCounter
-        fileprivate let queue: PoolWaitQueue = PoolWaitQueue()
+        let inFlight: PerLoopPoolInFlightCounter
+        let queue: PoolWaitQueue = PoolWaitQueue()
+        let isSticky: Bool
+        /// The queues of the sticky sessions that wait for one backend, by its ``PerLoopBackendState``.
+        var sessionQueues: [ObjectIdentifier: SessionQueue] = [:]
         /// The requests waiting for a backend to recover; created on first use.
         fileprivate var recoveryQueue: RecoveryQueue?
         fileprivate var awaitedBackends: AwaitedBackends = AwaitedBackends()
@@ -21,7 +24,7 @@ struct PoolAdmission {
         /// The number of queued ``QuotaWaiter``s.
         fileprivate var quotaWaiterCount: Int = 0
         /// The arrival time of the waiter that is being dispatched, or nil if the queue is not being dispatched.
-        fileprivate var dispatchedArrivalTime: UInt64?
+        var dispatchedArrivalTime: UInt64?
         /// Whether a timer is set to dispatch the queue of this removed pool.
         fileprivate var isPolling: Bool = false
         /// Whether callers may have to wait for a first health check or for the choice of a `single_active` backend.
@@ -32,6 +35,7 @@ struct PoolAdmission {
         /// Creates the state of a pool, whose limit also counts the running requests of the `previous` one.
         init(_ shared: SharedPoolState, _ snapshot: PoolSnapshot, previous: State?) {
             self.inFlight = previous?.inFlight ?? PerLoopPoolInFlightCounter()
+            self.isSticky = shared.settings.policy.isSticky
             self.inFlight.applyReloadedLimit(of: shared)
             self.apply(snapshot)
         }
@@ -45,16 +49,16 @@ struct PoolAdmission {
     }
 
     /// The index of a backend that already counts the request, or the reason why there is none.
-    private enum Pick: Equatable {
+    enum Pick: Equatable {
         case backend(Int)
         case blocked(WaitReason)
     }
 
-    private let pool: PerLoopPoolState
-    private var state: State { self.pool.admissionState }
-    private var shared: SharedPoolState { self.pool.shared }
-    private var snapshot: PoolSnapshot { self.pool.snapshot }
-    private var worker: Worker { self.pool.worker }
+    let pool: PerLoopPoolState
+    var state: State { self.pool.admissionState }
+    var shared: SharedPoolState { self.pool.shared }
+    var snapshot: PoolSnapshot { self.pool.snapshot }
+    var worker: Worker { self.pool.worker }
 
     init(_ pool: PerLoopPoolState) { self.pool = pool }
 
@@ -73,14 +77,18 @@ struct PoolAdmission {
         if let successor = self.pool.successor {
             return successor.admission.admit(caller, context, pinned: pinned, now: now)
         }
+        if let session = context.stickySession {
+            session.wait = nil
+            session.lookUpKey(in: self.pool)
+        }
         let pick: Pick =
             if self.state.mayBeUnsettled, self.isUnsettled(for: caller) {
                 .blocked(self.unsettledReason)
             } else if self.hasQueuedRequests, !isQueued, context.triedBackends.isEmpty, caller.mayWait(for: .capacity) {
                 // Only first attempts line up, since a retry has had its turn.
-                self.pickPastQueue(for: context.stickySession, context.priority, now: now)
+                self.pickPastQueue(caller, context, now: now)
             } else {
-                self.pick(context, pinned: pinned, now: now)
+                self.pick(caller, context, pinned: pinned, now: now)
             }
         switch pick {
         case .backend(let index): return .lease(BackendLease(self.pool.backends[index], of: self.pool, now: now))
@@ -126,14 +134,19 @@ struct PoolAdmission {
 
     /// Picks the backend of the sticky session, or else the pinned one, or else by the algorithm.
     @inline(__always)
-    private func pick(_ context: BackendPickContext, pinned: PerLoopBackendState?, now: UInt64) -> Pick {
+    private func pick(
+        _ caller: AdmissionCaller,
+        _ context: BackendPickContext,
+        pinned: PerLoopBackendState?,
+        now: UInt64
+    ) -> Pick {
         let tried: TriedBackendIndices = context.triedBackends.indices(in: self.pool)
         if let pinned, context.stickySession?.stickyBackend == nil, let index = self.pool.index(of: pinned) {
             let pick: Pick = self.pick(preferred: index, tried: tried, context.priority, now: now)
             if pick == .backend(index) || pick == .blocked(.quota) { return pick }
         }
         if let session = context.stickySession,
-            let pick = self.pick(for: session, tried: tried, context.priority, now: now)
+            let pick = self.pick(for: session, caller, tried: tried, context.priority, now: now)
         {
             return pick
         }
@@ -143,11 +156,12 @@ struct PoolAdmission {
             if pick != .blocked(.quota) { self.snapshot.selectionTable.skipTierTurn() }
             return pick
         }
-        let choice: BalancingAlgorithmResult = self.snapshot.selectionTable.acquire(
+        var choice: BalancingAlgorithmResult = self.snapshot.selectionTable.acquire(
             key: context.hashKey,
             random: &self.worker.random,
             tried: tried
         )
+        if self.hasWaitingSessions { choice = self.leavingSlotsToSessions(choice, context, tried: tried, now: now) }
         let pick: Pick = self.confirm(choice, context.priority, now: now)
         if case .blocked = pick, case .backend(let index) = choice {
             self.snapshot.selectionTable.undoSelection(ofBackend: index, key: context.hashKey, tried: tried)
@@ -155,49 +169,8 @@ struct PoolAdmission {
         return pick
     }
 
-    /// Picks a session's backend or the substitute on which all nodes agree; nil leaves the choice to the algorithm.
-    private func pick(for session: SessionAffinity, tried: TriedBackendIndices, _ priority: QueuePriority, now: UInt64)
-        -> Pick?
-    {
-        guard let cookies = self.pool.backendList.stickyTable else { return nil }
-        if let backend = session.stickyBackend {
-            let index: Int? = self.pool.index(of: backend)
-            let pick: Pick =
-                index.map { self.pick(preferred: $0, tried: tried, priority, now: now) } ?? .blocked(.recovery)
-            if case .backend = pick { session.record(.kept) }
-            guard pick == .blocked(.recovery) else { return pick }
-            session.record(self.stickyMissReason(at: index, tried: tried))
-        }
-        guard let key = session.cookieState.fallbackHashKey else { return nil }
-        guard self.acquirePoolSlot() else { return self.poolLimitReached() }
-        let table: BackendSelectionTable = self.snapshot.selectionTable
-        return self.confirm(
-            table.acquire(hashKey: key, backendNameHashes: cookies.backendNameHashes, tried: tried),
-            priority,
-            now: now
-        )
-    }
-
-    private func stickyMissReason(at index: Int?, tried: TriedBackendIndices) -> StickySession.Result {
-        guard let index else { return .removed }
-        if tried.contains(index) { return .failed }
-        if self.snapshot.keepsIdleConnectionsByBackend[index] { return .full }
-        return self.snapshot.isDrainingByBackend[index] ? .drained : .down
-    }
-
-    /// Picks a session's backend if that accepts only existing sessions, and so is of no use to the queued requests.
-    private func pickPastQueue(for session: SessionAffinity?, _ priority: QueuePriority, now: UInt64) -> Pick {
-        guard let session, let index = session.stickyBackend.flatMap(self.pool.index(of:)),
-            !self.snapshot.selectionTable.acceptsNewRequests(index),
-            case .backend = self.pick(preferred: index, tried: TriedBackendIndices(), priority, now: now)
-        else { return .blocked(self.shared.queuedDemand.isAwaitingClusterConnectionSlot ? .quota : .capacity) }
-        session.record(.kept)
-        return .backend(index)
-    }
-
     /// Picks one particular backend; the reason is `recovery` if only another backend can serve the request.
-    private func pick(preferred index: Int, tried: TriedBackendIndices, _ priority: QueuePriority, now: UInt64) -> Pick
-    {
+    func pick(preferred index: Int, tried: TriedBackendIndices, _ priority: QueuePriority, now: UInt64) -> Pick {
         guard self.acquirePoolSlot() else { return self.poolLimitReached() }
         let table: BackendSelectionTable = self.snapshot.selectionTable
         if table.acquire(stickyBackend: index, tried: tried) {
@@ -221,9 +194,9 @@ struct PoolAdmission {
     // MARK: Limits
 
     /// Takes a slot in this node's part of the pool's `max_connections`.
-    private func acquirePoolSlot() -> Bool { self.state.inFlight.requestSlots?.tryAcquire() ?? true }
+    func acquirePoolSlot() -> Bool { self.state.inFlight.requestSlots?.tryAcquire() ?? true }
 
-    private func poolLimitReached() -> Pick {
+    func poolLimitReached() -> Pick {
         let mayGetShare: Bool = self.shared.queuedDemand.mayGetPoolShare
         self.shared.queuedDemand.markSaturated()
         self.shared.queuedDemand.isAwaitingClusterConnectionSlot = mayGetShare
@@ -231,13 +204,18 @@ struct PoolAdmission {
     }
 
     /// Counts the table's choice against the cluster's quotas, or gives back the pool slot that the caller holds.
-    private func confirm(_ choice: BalancingAlgorithmResult, _ priority: QueuePriority, now: UInt64) -> Pick {
+    func confirm(_ choice: BalancingAlgorithmResult, _ priority: QueuePriority, now: UInt64) -> Pick {
         guard case .backend(let index) = choice,
             !self.shared.isClustered || self.acquireClusterQuota(at: self.pool.backends[index], priority, now: now)
         else {
             defer { self.state.inFlight.requestSlots?.release() }
             return .blocked(self.recordMiss(choice, now: now))
         }
+        return self.beginLease(at: index)
+    }
+
+    @inline(__always)
+    func beginLease(at index: Int) -> Pick {
         if !self.state.awaitedBackends.indices.isEmpty { self.state.awaitedBackends.remove(index) }
         self.state.inFlight.leaseCount += 1
         self.pool.idleFlag.markActive()
@@ -280,8 +258,8 @@ struct PoolAdmission {
     /// Counts a request against this node's share of both the backend's and the pool's cluster-wide limits.
     ///
     /// Returns false and counts nothing if either share is exhausted.
-    private func acquireClusterQuota(at backend: PerLoopBackendState, _ priority: QueuePriority, now: UInt64) -> Bool {
-        let rank: UInt64 = self.state.queue.rank(priority, arrivedAt: self.state.dispatchedArrivalTime ?? now)
+    func acquireClusterQuota(at backend: PerLoopBackendState, _ priority: QueuePriority, now: UInt64) -> Bool {
+        let rank: UInt64 = self.rank(priority, now: now)
         guard let poolQuota = self.state.inFlight.clusterQuota else {
             return backend.load.connectionQuota.acquire(rank: rank)
         }
@@ -289,6 +267,11 @@ struct PoolAdmission {
         if poolQuota.acquire(rank: rank) { return true }
         if backend.load.connectionQuota.release() { self.shared.queuedDemand.changeSignal.raise() }
         return false
+    }
+
+    /// The rank of the waiter that is being dispatched, or else of a request that arrives now.
+    func rank(_ priority: QueuePriority, now: UInt64) -> UInt64 {
+        self.state.queue.rank(priority, arrivedAt: self.state.dispatchedArrivalTime ?? now)
     }
 
     /// Stops counting a request as in flight at a backend; only ``BackendLease`` calls this.
@@ -323,8 +306,11 @@ struct PoolAdmission {
 
     // MARK: Queueing
 
-    /// Whether any event loop has a request queued for a slot of this pool.
-    var hasQueuedRequests: Bool { self.pool.hasConnectionLimits && self.shared.queuedRequestCount > 0 }
+    /// Whether any event loop has a request queued for a slot of this pool, other than in a ``SessionQueue``.
+    var hasQueuedRequests: Bool {
+        self.pool.hasConnectionLimits && self.shared.queuedRequestCount > 0
+            && (!self.state.isSticky || self.shared.loopWithFirstWaiter(preferring: self.worker.index) != nil)
+    }
 
     /// Queues a request or TCP stream, or rejects it if the queue is full and has no lower priority to evict.
     ///
@@ -349,6 +335,7 @@ struct PoolAdmission {
     }
 
     private func insert(_ waiter: any PoolWaiter) -> Bool {
+        if waiter.stickySession?.wait != nil { return self.insertSession(waiter) }
         guard
             self.shared.tryEnterQueue(
                 loopIndex: self.worker.index,
@@ -358,7 +345,14 @@ struct PoolAdmission {
         else {
             return false
         }
+        self.link(waiter)
+        return true
+    }
+
+    /// Adds a waiter that already counts toward `queue.limit` to the pool's queue.
+    func link(_ waiter: any PoolWaiter) {
         self.state.queue.insert(waiter)
+        self.shared.setFirstRank(self.state.queue.firstRank, loop: self.worker.index)
         self.shared.setBlockingPriority(self.state.queue.blockingPriority, loop: self.worker.index)
         if type(of: waiter) == QuotaWaiter.self { self.state.quotaWaiterCount += 1 }
         if self.shared.isClustered, self.stickyOnlyBackendIndex(of: waiter) != nil {
@@ -366,11 +360,23 @@ struct PoolAdmission {
             self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.forceAcquire()
         }
         self.publishQueuedRequestDemand()
-        return true
     }
 
     /// Removes a request or TCP stream from the pool's wait queue.
     func dequeue(_ waiter: any PoolWaiter) {
+        guard waiter.isQueued else { return }
+        self.unlink(waiter)
+        self.shared.leaveQueue(
+            loop: self.worker.index,
+            firstRank: self.state.queue.firstRank,
+            priority: waiter.priority
+        )
+        if self.state.dispatchedArrivalTime == nil { self.publishQueuedRequestDemand() }
+    }
+
+    /// Takes a waiter out of its queue, while it still counts toward `queue.limit`.
+    func unlink(_ waiter: any PoolWaiter) {
+        if let queue = waiter.stickySession?.queue { return self.unlink(waiter, from: queue) }
         guard self.state.queue.remove(waiter) else { return }
         if type(of: waiter) == QuotaWaiter.self { self.state.quotaWaiterCount -= 1 }
         if let position = self.state.stickyOnlyWaiters.firstIndex(where: { $0 === waiter }) {
@@ -378,12 +384,7 @@ struct PoolAdmission {
             self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.release()
         }
         self.shared.setBlockingPriority(self.state.queue.blockingPriority, loop: self.worker.index)
-        self.shared.leaveQueue(
-            loop: self.worker.index,
-            firstRank: self.state.queue.firstRank,
-            priority: waiter.priority
-        )
-        if self.state.dispatchedArrivalTime == nil { self.publishQueuedRequestDemand() }
+        self.shared.setFirstRank(self.state.queue.firstRank, loop: self.worker.index)
     }
 
     /// Returns the index of a queued request's sticky backend if that backend accepts only its existing sticky
@@ -482,6 +483,7 @@ struct PoolAdmission {
             self.shared.setFirstRank(self.state.queue.firstRank, loop: self.worker.index)
             self.publishQueuedRequestDemand()
         }
+        self.retrySessionQueues()
         self.dispatchQueueOrWakeOtherLoop()
         if self.snapshot.isUsableByBackend.contains(true) { self.state.recoveryQueue?.retryFirstRequest() }
     }
@@ -491,18 +493,19 @@ struct PoolAdmission {
         if let successor {
             // Appending to a queue is cheapest in arrival order.
             self.state.queue.isNewestFirst = false
-            while let waiter = self.state.queue.first ?? self.state.recoveryQueue?.firstWaiter {
+            while let waiter = self.firstLocalWaiter ?? self.state.recoveryQueue?.firstWaiter {
                 waiter.move(to: successor)
             }
             // Other event loops may have switched earlier, and have not heard of the slots freed in this pool since.
             return successor.admission.slotFreed()
         }
         if self.state.quotaWaiterCount > 0 { self.rejectClusterQuotaWaiters() }
-        guard self.state.queue.first != nil, !self.state.isPolling else { return }
+        guard self.firstLocalWaiter != nil, !self.state.isPolling else { return }
         // Neither the cluster nor other event loops wake a removed pool when a slot becomes free.
         self.state.isPolling = true
         self.worker.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(10)) {
             self.state.isPolling = false
+            self.retrySessionQueues()
             self.dispatchQueueOrWakeOtherLoop()
             self.continueQueues(in: self.pool.successor)
         }
@@ -516,7 +519,9 @@ struct PoolAdmission {
 
     /// Makes the event loop that has the pool's first queued request retry that request's backend pick.
     func dispatchQueuedRequests() {
-        guard let loop = self.shared.loopWithFirstWaiter(preferring: self.worker.index) else { return }
+        guard let loop = self.shared.loopWithFirstWaiter(preferring: self.worker.index) else {
+            return self.dispatchSessions()
+        }
         if loop == self.worker.index {
             self.dispatchQueueOrWakeOtherLoop()
         } else {
@@ -553,6 +558,8 @@ struct PoolAdmission {
             let loop = self.shared.nextLoopWithWaiters(after: self.worker.index)
         {
             self.worker.wakeQueuedRequests(in: self.shared, onLoop: loop)
+        } else {
+            self.dispatchSessions()
         }
     }
 
@@ -589,7 +596,7 @@ struct PoolAdmission {
                     == true
             else { continue }
             self.state.dispatchedArrivalTime = waiter.arrivalTime
-            if waiter.retryBackendPick() { hasDispatched = true }
+            if self.retry(waiter) { hasDispatched = true }
         }
         var candidate = self.state.queue.first
         while let waiter = candidate {
@@ -597,8 +604,11 @@ struct PoolAdmission {
                 // If this loop's first waiter was outranked from the start, the other loop has had its turn already.
                 return (hasDispatched, hasDispatched || waiter !== self.state.queue.first)
             }
+            if self.nextSessionQueue()?.rank ?? .max < self.state.queue.rank(of: waiter) {
+                return (hasDispatched, false)
+            }
             self.state.dispatchedArrivalTime = waiter.arrivalTime
-            if waiter.retryBackendPick() {
+            if self.retry(waiter) {
                 (candidate, hasDispatched) = (self.state.queue.first, true)
             } else if waiter.triedBackends.isEmpty {
                 return (

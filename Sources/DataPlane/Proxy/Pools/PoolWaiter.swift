@@ -5,6 +5,8 @@ protocol PoolWaiter: AnyObject {
     var triedBackends: TriedBackends { get }
     /// The backend that has the waiter's sticky session or pinned connection, if any.
     var preferredBackend: PerLoopBackendState? { get }
+    /// The session with which the waiter may wait for one backend alone.
+    var stickySession: SessionAffinity? { get }
     /// The arrival time in monotonic nanoseconds.
     var arrivalTime: UInt64 { get }
     /// The waiter's priority, which must not change while it is queued.

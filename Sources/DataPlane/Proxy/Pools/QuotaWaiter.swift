@@ -8,7 +8,8 @@ final class QuotaWaiter: PoolWaiter {
     let triedBackends: TriedBackends
     let arrivalTime: UInt64
     let priority: QueuePriority
-    var preferredBackend: PerLoopBackendState? { nil }
+    private(set) var preferredBackend: PerLoopBackendState?
+    var stickySession: SessionAffinity? { nil }
     var isQueued: Bool = false
     var nextWaiter: (any PoolWaiter)?
     unowned(unsafe) var previousWaiter: (any PoolWaiter)?
@@ -23,6 +24,7 @@ final class QuotaWaiter: PoolWaiter {
     init?(
         in pool: PerLoopPoolState,
         tried: TriedBackends,
+        preferred: PerLoopBackendState? = nil,
         priority: QueuePriority = .normal,
         now: UInt64,
         tryAcquireBackend: @escaping () -> Bool,
@@ -30,6 +32,7 @@ final class QuotaWaiter: PoolWaiter {
     ) {
         (self.pool, self.triedBackends, self.priority, self.arrivalTime) = (pool.current, tried, priority, now)
         (self.tryAcquireBackend, self.onFailure) = (tryAcquireBackend, onFailure)
+        self.preferredBackend = preferred
         guard self.pool.admission.enqueueForQuota(self) else { return nil }
     }
 
@@ -49,6 +52,9 @@ final class QuotaWaiter: PoolWaiter {
     func move(to replacementPool: PerLoopPoolState) {
         self.cancel()
         self.pool = replacementPool
+        self.preferredBackend = self.preferredBackend.flatMap(replacementPool.index(of:)).map {
+            replacementPool.backends[$0]
+        }
         if !replacementPool.admission.enqueueForQuota(self) { self.onFailure() }
     }
 }

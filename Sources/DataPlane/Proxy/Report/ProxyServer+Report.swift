@@ -145,7 +145,7 @@ extension ProxyServer {
         // This cannot fail, because the control loop runs until the node exits.
         let supervisions = (try? await gathered.get()) ?? []
         counts.mergeRemovedBackendCounts(currentBackends: supervisions.map(\.backendList))
-        return zip(supervisors, supervisions).map { Self.poolReport($0.sharedPool, counts, $1) }
+        return zip(supervisors, supervisions).map { self.poolReport($0.sharedPool, counts, $1) }
     }
 
     /// Reports the backends that have this name or were discovered from it, or returns nil if the pool does not exist.
@@ -176,7 +176,7 @@ extension ProxyServer {
             state.poolIndices[name].map { state.supervisors[$0] }
         }
         guard let supervisor else { return nil }
-        var pool: PoolReport = Self.poolReport(
+        var pool: PoolReport = self.poolReport(
             supervisor.sharedPool,
             MergedLoopMetrics(),
             SupervisorState(supervisor, of: self)
@@ -229,13 +229,11 @@ extension ProxyServer {
             .map(\.settings.name)
     }
 
-    private static func poolReport(
+    private func poolReport(
         _ sharedPool: SharedPoolState,
         _ loopMetrics: MergedLoopMetrics,
         _ supervisorState: SupervisorState
-    )
-        -> PoolReport
-    {
+    ) -> PoolReport {
         var pool = PoolReport()
         pool.name = sharedPool.settings.name
         pool.algorithm = sharedPool.configuration.algorithm.rawValue
@@ -264,6 +262,7 @@ extension ProxyServer {
                 )
             }
         }
+        pool.stickyEntryCount = sharedPool.backendList.keyTable.map(self.stickyKeys.count(in:))
         pool.addQueues(of: sharedPool)
         pool.add(loopMetrics.metricsByPoolName[pool.name] ?? PoolMetrics())
         return pool

@@ -38,6 +38,7 @@ extension TCPProxyStream {
     ) {
         let pool: PerLoopPoolState = pool.current
         self.pool = pool
+        self.stickySession = .make(for: self.clientInfo.address, in: pool)
         switch pool.admission.admit(.tcpStream, self.pickContext, now: now) {
         case .lease(let lease): self.connect(lease, now: now)
         case .wait:
@@ -50,6 +51,7 @@ extension TCPProxyStream {
     private var pickContext: BackendPickContext {
         BackendPickContext(
             hashKey: HashKeySource.clientAddressHashKey(self.clientInfo.address),
+            stickySession: self.stickySession,
             triedBackends: self.triedBackends
         )
     }
@@ -70,7 +72,7 @@ extension TCPProxyStream {
         return true
     }
 
-    var preferredBackend: PerLoopBackendState? { nil }
+    var preferredBackend: PerLoopBackendState? { self.stickySession?.stickyBackend }
     var priority: QueuePriority { .normal }
 
     func rejectAsQueueFull() {
@@ -181,6 +183,8 @@ extension TCPProxyStream {
             return
         }
         backend.counts.requests &+= 1
+        self.stickySession?.connected(to: backend)
+        self.stickySession?.countResult(at: backend, in: pool)
         self.addressFailover = nil
         self.stats.connectedAt = now
         pool.observeRoundTrip(of: upstream.connection, to: backend)

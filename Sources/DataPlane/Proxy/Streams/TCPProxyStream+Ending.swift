@@ -201,6 +201,7 @@ extension TCPProxyStream {
         self.worker.timers.remove(self)
         if self.isQueued { self.pool?.admission.dequeue(self) }
         self.releaseLease()
+        self.stickySession = nil
         if self.backend == nil, self.stats.failureReason == .queueTimeout || self.stats.failureReason == .clientGone {
             self.observeWastedWait(now: now)
         }

@@ -72,6 +72,7 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     /// The backend addresses being tried; nil once connecting has succeeded or failed.
     var addressFailover: BackendAddressFailover?
     var triedBackends = TriedBackends()
+    var stickySession: SessionAffinity?
 
     var stats = TCPStreamStats()
     /// Whether the stream counts as in flight, which starts with backend selection.

@@ -12,7 +12,7 @@ extension Exchange {
     /// Whether the client could choose the backend, by a sticky cookie or a pinned connection.
     var isAimed: Bool {
         if let session = self.pickContext.stickySession,
-            session.stickyBackend != nil || session.cookieState.fallbackHashKey != nil
+            session.stickyBackend != nil || session.state.fallbackHashKey != nil
         {
             return true
         }

@@ -31,6 +31,7 @@ final class QueuedRequest: PoolWaiter {
     var arrivalTime: UInt64 { max(self.exchange.stats.startedAt, self.exchange.stats.readyAt) }
     var priority: QueuePriority { self.exchange.pickContext.priority }
     var triedBackends: TriedBackends { self.exchange.pickContext.triedBackends }
+    var stickySession: SessionAffinity? { self.exchange.pickContext.stickySession }
 
     func retryBackendPick() -> Bool {
         guard let pool = self.exchange.pool, self.isQueued else { return true }
@@ -82,7 +83,7 @@ final class QueuedRequest: PoolWaiter {
     /// Whether the request is queued for lack of a free backend, and not just awaiting its share of a cluster-wide limit.
     var isQueuedAtFullPool: Bool {
         self.isWaitingForBackendRecovery
-            || self.isQueued && self.exchange.pool?.shared.queuedDemand.isAwaitingClusterConnectionSlot != true
+            || self.isQueued && self.exchange.pool?.admission.awaitsQuota(self) != true
     }
 
     /// Whether the client of a queued request has closed or half-closed its connection.

@@ -40,15 +40,8 @@ enum UpstreamRequestBuilder {
         case let source: exchange.pickContext.hashKey = source.hashKey(for: exchange.requestView(rawHead))
         }
         exchange.pickContext.priority = exchange.routeSettings?.queuePriority ?? .normal
-        exchange.pickContext.stickySession = pool.backendList.stickyTable.map {
-            SessionAffinity(
-                of: exchange.requestView(rawHead),
-                on: exchange.connection,
-                in: $0,
-                of: pool,
-                countsSession: exchange.dryRun == nil
-            )
-        }
+        exchange.pickContext.stickySession =
+            pool.admissionState.isSticky ? .make(for: exchange.requestView(rawHead), of: exchange, in: pool) : nil
         var forwarding = routeOptions
         if let identityHeaders = exchange.identityHeaders {
             forwarding.requestChanges = self.requestChanges(of: exchange, adding: identityHeaders, rawHead)

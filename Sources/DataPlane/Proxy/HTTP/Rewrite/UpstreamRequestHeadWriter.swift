@@ -35,7 +35,7 @@ enum UpstreamRequestHeadWriter {
             maxForwards: maxForwards
         ) {
             rewrite in
-            if exchange.pickContext.stickySession?.cookieState.hasCookie == true {
+            if exchange.pickContext.stickySession?.state.hasCookie == true {
                 SessionAffinity.withStickyCookieStripped(rewrite, pool: pool) {
                     self.appendRewrittenHead($0, rawHead, exchange, to: &rewritten)
                 }

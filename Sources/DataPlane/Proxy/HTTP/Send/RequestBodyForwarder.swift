@@ -60,6 +60,7 @@ extension Exchange {
         upstream.exchange = self
         self.stateMachine.upstreamAttached(reused: upstream.isReused)
         upstream.backend.counts.requests &+= 1
+        self.pickContext.stickySession?.connected(to: upstream.backend)
         self.recordRequestSent(now: now)
         if let timeout = self.routeSettings?.attemptTimeout {
             RequestTimer.startAttemptTimer(for: self, timeout: timeout, now: now)

@@ -141,7 +141,9 @@ enum RetryHandler {
         // Do not hedge a request tied to its backend by a sticky session or connection-based authentication: a backend
         // without that state might respond first.
         let hasSession =
-            exchange.pickContext.stickySession.map { $0.stickyBackend != nil && $0.stickyBackend === exchange.backend }
+            exchange.pickContext.stickySession.map {
+                $0.keyUse != nil || $0.stickyBackend != nil && $0.stickyBackend === exchange.backend
+            }
             ?? false
         let isPinned = hedges && (hasSession || exchange.upstream?.pinnedConnectionSet != nil)
         if !exchange.hasPartialResponse, exchange.extras?.isHedged != true, !isPinned,

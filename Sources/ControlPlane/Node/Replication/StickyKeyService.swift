@@ -1,0 +1,19 @@
+import Gossip
+import Proxy
+import ServiceLifecycle
+import SharedTables
+
+/// Replicates and saves the keys of `sticky.table`.
+struct StickyKeyService: Service {
+    let replicator: SharedTableReplicator
+
+    init(_ store: StickyKeyStore, _ context: Node.ClusterContext) {
+        let version: UInt8 = GossipProtocolVersion.firstWithStickyTables
+        self.replicator = SharedTableReplicator(store.table, name: "sticky", minVersion: version, context)
+    }
+
+    func run() async throws {
+        await cancelWhenGracefulShutdown { await self.replicator.run() }
+        await self.replicator.replica.pushLocalChanges()
+    }
+}
