@@ -76,6 +76,36 @@ import Testing
         #expect(restarted.page(after: cursor).records.count == 1)
     }
 
+    @Test("pages miss no key while keys are rewritten and expire")
+    func pagesDuringChanges() throws {
+        let (source, target) = (SharedTable(quota: SharedTableQuota(capacity: 20_000), seed: 1), table(seed: 2))
+        func write(_ numbers: Range<Int>, until end: UInt64) {
+            source.merge(numbers.map { .init(key($0), .init(writtenAt: 1, validUntil: 0, retainedUntil: end)) }, now: 0)
+        }
+        write(0..<9_000, until: 10)
+        var cursor = source.page(after: SharedTableCursor()).cursor
+        write(2_000..<8_000, until: 20)
+        source.removeExpired(now: 10)
+        #expect(try copy(from: source, to: target, &cursor) == 2)
+        #expect(Set(records(of: target).keys) == Set((2_000..<8_000).map(key)))
+    }
+
+    @Test("a quota rejects new keys, and leaves room for other groups and members")
+    func quota() {
+        let quota = SharedTableQuota(capacity: 100)
+        let table = SharedTable(quota: quota, seed: 1)
+        func fill(_ group: UInt64, limit: Int) -> Int {
+            (0..<200).count {
+                table.update(.init(high: group, low: $0, kind: 0), groupLimit: limit) { _ in entry() } != nil
+            }
+        }
+        #expect([fill(1, limit: 500), fill(2, limit: 5), fill(1, limit: 500)] == [80, 5, 80])
+        table.merge((0..<200).map { SharedTableRecord(key($0), entry()) }, now: 0)
+        #expect([0, 1, 2].map(quota.count) == [15, 80, 5])
+        table.removeExpired(now: 1_000)
+        #expect(fill(3, limit: 500) == 80)
+    }
+
     @Test("a full table evicts the entries that end first, and protected ones last")
     func full() {
         let table = table(entries: 640)

@@ -87,6 +87,21 @@ import Testing
         #expect(try self.read(other, self.cookie(one, 2)).backendIndex == 0)
     }
 
+    @Test func a_siblings_cookie_leads_to_the_backend_of_that_name_unless_the_pool_has_its_own() throws {
+        var settings = Self.own(.seconds(10))
+        settings.siblings = [.init(pool: "pages", cookie: Self.own().cookie)]
+        let (pages, api) = (
+            try Self.table(pool: "pages"), try Self.table(settings, backends: ["c", "b"], isShared: true)
+        )
+        let (shared, own) = (try self.cookie(pages, 2), try self.cookie(api, 1))
+        let session = try self.read(api, shared, now: Self.now + 60)
+        #expect(session.backendIndex == 0 && !session.needsRenewal)
+        #expect(try [self.read(api, shared, own), self.read(api, own, shared)].map(\.backendIndex) == [1, 1])
+        for cookie in [try self.cookie(pages, 0), try self.cookie(Self.table(pool: "stranger"), 2)] {
+            #expect(try self.read(api, cookie).routingResult == .invalid)
+        }
+    }
+
     @Test func a_cookie_that_names_an_entry_leads_to_all_of_its_backends() throws {
         let before = try Self.table(backends: ["app:80", "x"])
         let entries = ["1:80": "app:80", "2:80": "app:80"]
