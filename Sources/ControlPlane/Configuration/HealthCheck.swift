@@ -45,6 +45,11 @@ package struct HealthCheck: Sendable, Equatable {
     /// Returns the destination of a backend's checks, or nil for the backend's address.
     package func target(for backend: Pool.Backend) -> Target? { backend.checkTarget ?? port.map(Target.port) }
 
+    /// Whether a backend can drain itself by its response to this check.
+    package var hasDrainStatuses: Bool {
+        if case .http(let request) = kind { !request.drainStatuses.isEmpty } else { false }
+    }
+
     /// The type of health check.
     package enum Kind: Sendable, Equatable {
         /// A TCP health check, which passes if a connection can be opened.
@@ -76,6 +81,8 @@ package struct HealthCheck: Sendable, Equatable {
         ///
         /// Default 200.
         package var expectedStatuses = [200...200]
+        /// The statuses with which a backend drains itself; they override the expected statuses and body.
+        package var drainStatuses: [ClosedRange<Int>] = []
         /// The content that a health check requires in the first 64 KiB of the response body; nil, the default, accepts
         /// any body.
         package var expectedBody: Content?

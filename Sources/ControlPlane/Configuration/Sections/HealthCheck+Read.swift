@@ -4,7 +4,7 @@ extension HealthCheck {
     private static let typesByKey: KeyValuePairs<String, [String]> = [
         "method": ["http"], "path": ["http"], "host": ["http", "smtp"], "headers": ["http"],
         "expected_statuses": ["http"], "send": ["tcp", "udp"], "expect": ["http", "tcp", "udp"], "steps": ["tcp"],
-        "user": ["mysql", "postgresql"],
+        "user": ["mysql", "postgresql"], "drain_statuses": ["http"],
     ]
 
     /// Reads the `health_check` of a pool with these backends.

@@ -10,15 +10,26 @@ extension HealthCheck {
         request.host = section.readOptional("host", readHost)
         for key in ["path", "host"] { section.field(key)?.warnAboutLiteralVariables() }
         request.headers = section.read("headers", default: []) { $0.parseHeaderLines(for: .healthCheck) }
-        if let field = section.field("expected_statuses") {
-            request.expectedStatuses = field.list(of: "statuses", limit: 500)
-                .compactMap { readStatusRange($0, within: section.range(of: "expected_statuses")) }
+        request.expectedStatuses = readStatuses("expected_statuses", in: section) ?? request.expectedStatuses
+        request.drainStatuses = readStatuses("drain_statuses", in: section) ?? []
+        let canPass: Bool = request.expectedStatuses.joined().contains { status in
+            !request.drainStatuses.contains { $0.contains(status) }
+        }
+        if !canPass, !request.expectedStatuses.isEmpty {
+            section.field("drain_statuses")?.reportWarning(
+                "includes every expected status, so no check can pass; narrow it or change 'expected_statuses'"
+            )
         }
         request.expectedBody = section.readOptional("expect", readContent)
         if request.method == "HEAD" {
             section.field("expect")?.reportError("a response to HEAD has no body; remove it or change 'method'")
         }
         return request
+    }
+
+    private static func readStatuses(_ key: String, in section: ConfigurationSection) -> [ClosedRange<Int>]? {
+        section.field(key)?.list(of: "statuses", limit: 500)
+            .compactMap { readStatusRange($0, within: section.range(of: key)) }
     }
 
     private static func readMethod(_ field: ConfigurationValue) -> String? {

@@ -89,6 +89,11 @@ extension Pool {
                 failsBack: settings?.boolean("failback") ?? false,
                 quorum: settings?.integer("quorum")
             )
+            if self.healthCheck?.hasDrainStatuses == true {
+                field.reportError(
+                    "cannot be combined with 'drain_statuses', since one response would switch backends; remove one"
+                )
+            }
         }
         let isStrict: Bool? = section.boolean("strict_health")
         guard isStrict == true || self.singleActive != nil else { return }

@@ -64,6 +64,7 @@ package enum PoolKeys {
         Key("method", .text, .tenants), Key("path", .string("a path such as /health"), .tenants),
         Key("host", .text, .tenants), Key("headers", .named(.list(.text)), .tenants),
         Key("expected_statuses", .list(.either(.integer(100...599), .string("a range such as 200-299"))), .tenants),
+        Key("drain_statuses", .list(.either(.integer(100...599), .string("a range such as 200-299"))), .tenants),
         Key("service", .text, .tenants), Key("send", .either(.text, .section(payload)), .tenants),
         Key("expect", .either(.text, .section(expectedBody)), .tenants), Key("port", .integer(1...65_535), .tenants),
         Key("interval", .timeout, .tenants), Key("timeout", .timeout, .tenants),
