@@ -31,10 +31,14 @@ extension BackendHealthConsensus {
         )
         record.isContradictedLocally =
             earlier?.isContradictedLocally == true && earlier?.result.isUp == observation.isUp
+        if observation.isUp { record.drainingSince = observation.drainingFor.map { now - max(.zero, $0) } }
         record.isFromAssignedChecker = healthCheckingMemberNames.contains(member)
         guard storeIfNotFull(record) else { return .none }
         if earlier?.isContradictedLocally == true, !record.isContradictedLocally { chooseHealthCheckingMembers() }
-        return recomputeHealthState(now: now)
+        let isCheckTriggered: Bool = triggerDrainCheck(for: record, replacing: earlier, now: now)
+        var change: Change = recomputeHealthState(now: now)
+        if isCheckTriggered, isCheckingLocally { change.checkAction = .checkNow }
+        return change
     }
 
     /// Records the result of this node's latest health check, which must already have been added to `history`.
@@ -63,6 +67,7 @@ extension BackendHealthConsensus {
             isFromAssignedChecker: healthCheckingMemberNames.contains(nodeName)
         )
         guard storeIfNotFull(record) else { return .none }
+        recordDrainResult(history, now: now)
         lastCheckAt = now
         isRechecking = false
         remainingExtraHealthChecks = max(0, remainingExtraHealthChecks - 1)
@@ -76,6 +81,8 @@ extension BackendHealthConsensus {
     ///
     /// The caller must first stop its checker, whose history and running check concern the previous process.
     package mutating func recheck() -> Change {
+        let wasDown: Bool = state == .down
+        if !isRechecking { drainTracker?.wasDownBeforeRecheck = wasDown }
         (state, upSince, lastCheckAt, storedReports) = (.unchecked, nil, nil, [])
         (isRechecking, isCheckingLocally) = (true, true)
         chooseHealthCheckingMembers()

@@ -1,3 +1,5 @@
+import Base
+
 /// The members' health reports, this node's included.
 extension BackendHealthConsensus {
     /// The maximum number of health reports stored per backend, several times the number of members assigned to check
@@ -19,6 +21,8 @@ extension BackendHealthConsensus {
         var isFromAssignedChecker = false
         /// Whether a local check has contradicted the report.
         var isContradictedLocally = false
+        /// Since when a peer has seen the backend drain itself.
+        @Boxed var drainingSince: Duration?
     }
 
     func indexOfReport(fromMember member: String) -> Int? {
@@ -40,6 +44,11 @@ extension BackendHealthConsensus {
     static func reportsThatDecideState(among reports: [StoredReport]) -> [StoredReport] {
         let checkers = reports.filter(\.isFromAssignedChecker)
         return checkers.isEmpty ? reports : checkers
+    }
+
+    /// Returns the number of members that decide the state: the senders of `votes`, and this node if it is a checker.
+    func checkerCount(with votes: [StoredReport]) -> Int {
+        votes.count + (healthCheckingMemberNames.contains(nodeName) ? 1 : 0)
     }
 
     /// Stores a health report.

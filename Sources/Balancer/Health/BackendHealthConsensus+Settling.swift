@@ -11,6 +11,7 @@ extension BackendHealthConsensus {
         let reports = self.peerReports
         let verdict = updateState(Self.reportsThatDecideState(among: reports), now: now)
         if state == .up { updateUpSince(reports) } else { upSince = nil }
+        updateSelfDrain(reports, now: now)
         return Change(transition: verdict, checkAction: updateLocalHealthCheckDecision(now: now))
     }
 
@@ -22,7 +23,7 @@ extension BackendHealthConsensus {
             localResult: localCheckResult,
             hasServedRequests: lastRequestSuccessAt.map { now - $0 < timing.requestSuccessGracePeriod } ?? false,
             peerResults: votes.lazy.map(\.result),
-            checkerCount: votes.count + (healthCheckingMemberNames.contains(nodeName) ? 1 : 0)
+            checkerCount: checkerCount(with: votes)
         )
         guard next != state else { return .unchanged }
         state = next
@@ -72,7 +73,7 @@ extension BackendHealthConsensus {
         {
             return true
         }
-        guard let lastCheckAt, !alwaysChecks else { return true }
+        guard let lastCheckAt, !alwaysChecks, !isSelfDrainDisputed else { return true }
         if state == .down,
             isPoolDown || remainingExtraHealthChecks > 0 || now - lastCheckAt >= timing.downRecheckInterval
         {

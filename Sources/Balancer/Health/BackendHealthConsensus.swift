@@ -1,3 +1,5 @@
+import Base
+
 /// Combines local checks and peers' health reports to decide whether a backend is up and whether this node must check it.
 ///
 /// A few members, the checkers, are assigned to each backend and gossip their results. ``HealthConsensusRule``
@@ -5,6 +7,7 @@
 ///
 /// - *Regularly* if this node is a checker, the pool is strict, no reports arrive, or no backend in the pool is up.
 /// - *Immediately* if peers' reports or failing requests contradict the state.
+/// - *Immediately, then regularly* if reports disagree with this node on whether the backend drains itself.
 /// - *At a short interval* if the backend is down by the peers' thresholds but not by the local one.
 /// - *Twice more* if the whole pool was down and another backend has recovered.
 /// - *Once* at startup, and occasionally while the backend is down, since all checkers may be wrong in the same way.
@@ -15,6 +18,8 @@
 package struct BackendHealthConsensus: Sendable, Equatable {
     /// The timeouts and validity periods for health reports.
     package struct Timing: Sendable, Equatable {
+        /// The time between two checks.
+        var interval: Duration
         /// How long a health report stays valid after the check that produced it.
         ///
         /// It is twice the longest gap between results (jittered interval plus timeout), so that one may be missed. One
@@ -39,6 +44,7 @@ package struct BackendHealthConsensus: Sendable, Equatable {
 
         /// Derives the timing from a health check's unjittered interval and timeout.
         package init(interval: Duration, timeout: Duration) {
+            self.interval = interval
             let travel = Duration.seconds(1)
             let longest: Duration = interval + interval * HealthCheckSchedule.jitterFraction + timeout
             reportTTL = longest * 2 + travel
@@ -60,12 +66,21 @@ package struct BackendHealthConsensus: Sendable, Equatable {
         ///
         /// Nil if it is down or no member saw it come up.
         package var upFor: Duration?
+        /// The age of the backend's own drain; nil if it does not drain itself.
+        package var drainingFor: Duration?
 
-        package init(isUp: Bool, consecutiveResults: Int, age: Duration, upFor: Duration? = nil) {
+        package init(
+            isUp: Bool,
+            consecutiveResults: Int,
+            age: Duration,
+            upFor: Duration? = nil,
+            drainingFor: Duration? = nil
+        ) {
             self.isUp = isUp
             self.consecutiveResults = consecutiveResults
             self.age = age
             self.upFor = upFor
+            self.drainingFor = drainingFor
         }
     }
 
@@ -147,6 +162,8 @@ package struct BackendHealthConsensus: Sendable, Equatable {
     var didRequestImmediateHealthCheck = false
     /// Since when this node has had no fresh, valid health report from any peer, or nil while it has one.
     var noPeerReportsSince: Duration?
+    /// Nil unless the health check has drain statuses.
+    @Boxed var drainTracker: DrainTracker?
 
     /// Creates the state for a backend that has no health reports yet.
     ///
@@ -192,7 +209,8 @@ package struct BackendHealthConsensus: Sendable, Equatable {
                 isUp: record.result.isUp,
                 consecutiveResults: record.streak,
                 age: max(.zero, now - record.checkedAt),
-                upFor: record.upSince.map { max(.zero, now - $0) }
+                upFor: record.upSince.map { max(.zero, now - $0) },
+                drainingFor: selfDrain.map { max(.zero, now - $0.since) }
             )
         }
     }

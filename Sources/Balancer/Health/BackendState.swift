@@ -8,7 +8,7 @@ package enum BackendState: String, Sendable, Equatable, CaseIterable {
     case unchecked
     /// The backend is temporarily out of service because requests to it failed.
     case ejected
-    /// An operator is draining the backend.
+    /// An operator drains the backend, or it drains itself.
     case draining
 
     /// The state's name in the admin API, which shows an ejected backend as down.

@@ -133,6 +133,18 @@ package struct HealthCheckStateMachine: Sendable {
         return finishCheck(isExpected ? nil : .status(status), using: &random)
     }
 
+    /// Handles a response with a drain status, which is a failure unless `isAccepted` is set.
+    package mutating func receivedDrainStatus(
+        checkID: UInt64,
+        status: Int,
+        isAccepted: Bool,
+        using random: inout some RandomNumberGenerator
+    ) -> Action {
+        guard state == .awaitingResponse, checkID == self.currentCheckID else { return .none }
+        return isAccepted
+            ? finishCheck(nil, drainStatus: status, using: &random) : finishCheck(.status(status), using: &random)
+    }
+
     /// Handles the response to a health check that sends a custom payload.
     package mutating func receivedResponse(
         checkID: UInt64,
@@ -177,10 +189,12 @@ package struct HealthCheckStateMachine: Sendable {
 
     private mutating func finishCheck(
         _ failure: Failure?,
+        drainStatus: Int? = nil,
         using random: inout some RandomNumberGenerator
     ) -> Action {
         state = .idle
-        let transition = history.record(isSuccess: failure == nil)
+        let transition =
+            drainStatus.map { history.record(drainStatus: $0) } ?? history.record(isSuccess: failure == nil)
         let delay = schedule.nextDelay(using: &random)
         return .conclude(
             CheckOutcome(checkID: currentCheckID, failure: failure, transition: transition, nextCheckDelay: delay)

@@ -27,12 +27,19 @@ package struct HealthCheckHistory: Sendable, Equatable {
     /// The number of consecutive health check results that agree with the backend's state, or 0 if the latest
     /// disagrees.
     package private(set) var consecutiveResultsMatchingState = 0
+    /// The status with which the backend requested a drain at the latest check, if it did.
+    package private(set) var drainStatus: Int?
+    /// The number of consecutive passed checks without a drain status, up to the healthy threshold.
+    private var consecutivePasses: Int = 0
     private let healthyThreshold: Int
     /// The number of consecutive failures that mark a backend down.
     package let unhealthyThreshold: Int
 
     /// Whether the latest result was a success; without results, whether the state is up.
     package var lastCheckPassed: Bool { (state == .up) == (consecutiveResultsAgainstState == 0) }
+
+    /// Whether enough consecutive checks have passed to end a drain.
+    var hasEnoughPasses: Bool { consecutivePasses == healthyThreshold }
 
     /// Creates an empty history, optionally continuing in the state from before a reload.
     ///
@@ -45,6 +52,8 @@ package struct HealthCheckHistory: Sendable, Equatable {
 
     /// Records a check result and returns the state transition.
     package mutating func record(isSuccess: Bool) -> Transition {
+        drainStatus = nil
+        consecutivePasses = isSuccess ? min(consecutivePasses + 1, healthyThreshold) : 0
         switch (state, isSuccess) {
         case (.up, true), (.down, false):
             consecutiveResultsAgainstState = 0
@@ -58,6 +67,14 @@ package struct HealthCheckHistory: Sendable, Equatable {
         case (.down, true):
             return countResult(toward: .up, threshold: healthyThreshold)
         }
+    }
+
+    /// Records a response that drains the backend, which then counts as up.
+    package mutating func record(drainStatus status: Int) -> Transition {
+        // The other members' reports may have marked the backend up before the local threshold was reached.
+        if state == .down { state = .unchecked }
+        defer { (drainStatus, consecutivePasses) = (status, 0) }
+        return record(isSuccess: true)
     }
 
     private mutating func countResult(toward newState: State, threshold: Int) -> Transition {

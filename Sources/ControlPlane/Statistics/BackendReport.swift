@@ -31,6 +31,8 @@ package struct BackendReport: Sendable, Equatable {
     @Boxed package var weightOverride: ActiveOverride<Int>?
     /// An operator's override of whether the backend is draining.
     @Boxed package var drainOverride: ActiveOverride<Bool>?
+    /// The cause of the backend's own drain, such as `health check: 404`; nil if it does not drain itself.
+    package var drainReason: String?
     /// Whether the backend still serves its sticky sessions although it receives no new ones.
     package var servesStickySessions = false
     /// An estimate of the sticky sessions active in the last minute or two; set only while the backend accepts no new sessions.
@@ -157,6 +159,12 @@ extension BackendReport {
 
     /// Whether a command that names a backend or a configured entry applies to this backend.
     package func isNamed(_ name: String) -> Bool { self.name == name || configuredEntryName == name }
+
+    /// Whether the backend drains itself and no operator drains it.
+    package var isDrainedOnlyByItself: Bool { drainReason != nil && activeDrainOverride == nil }
+
+    /// Why the backend is down or drains itself.
+    package var stateReason: String? { downReason ?? (state == .draining ? drainReason : nil) }
 
     package var downReason: String? {
         get { downStatus?.reason }

@@ -67,6 +67,7 @@ extension BackendReport: BinaryPackable {
         packer.packString(&failing)
         packer.packBool(&isStandby)
         packer.packBool(&isDrainPending)
+        packer.packString(&drainReason)
     }
 }
 

@@ -69,7 +69,7 @@ extension PoolReport {
             own.failing = own.failing ?? new.failing.map { "\($0) (at \(member))" }
             guard own.state != new.state else { return }
             own.differingStates =
-                (own.differingStates ?? []) + [.init(member: member, state: new.state, reason: new.downStatus?.reason)]
+                (own.differingStates ?? []) + [.init(member: member, state: new.state, reason: new.stateReason)]
         }
     }
 }

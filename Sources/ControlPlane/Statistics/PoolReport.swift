@@ -150,6 +150,7 @@ extension [BackendReport] {
         whole.inFlight.cluster = parts.reduce(0) { $0 + $1.inFlight.cluster }
         whole.counts.requests = parts.reduce(0) { $0 + $1.counts.requests }
         whole.counts.failures = parts.reduce(0) { $0 + $1.counts.failures }
+        whole.drainReason = parts.lazy.compactMap(\.drainReason).first
         whole.servesStickySessions = parts.contains(where: \.servesStickySessions)
         whole.drainDeadlineUnixSeconds = parts.compactMap(\.drainDeadlineUnixSeconds).max()
         whole.tunnelDeadlineUnixSeconds = parts.compactMap(\.tunnelDeadlineUnixSeconds).max()

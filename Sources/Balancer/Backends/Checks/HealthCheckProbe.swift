@@ -21,6 +21,7 @@ struct HealthCheckProbe {
     let request: ByteBuffer?
     let expectedResponse: ExpectedResponse
     let isGRPC: Bool
+    private(set) var drainStatuses: [ClosedRange<Int>] = []
 
     /// Builds the probe for a backend.
     ///
@@ -52,11 +53,13 @@ struct HealthCheckProbe {
             self.expectedResponse = .response(HealthCheckResponseReader())
         case .http(let request):
             self.kind = .http(expectedStatuses: request.expectedStatuses)
+            self.drainStatuses = request.drainStatuses
             self.request = request.serialized(for: endpoint)
             self.expectedResponse = .response(
                 HealthCheckResponseReader(
                     isHeadRequest: request.method == "HEAD",
-                    body: body.map { ($0, statuses: request.expectedStatuses) }
+                    body: body.map { ($0, statuses: request.expectedStatuses) },
+                    drainStatuses: request.drainStatuses
                 )
             )
         }

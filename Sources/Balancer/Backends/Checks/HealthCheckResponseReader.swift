@@ -17,6 +17,7 @@ struct HealthCheckResponseReader {
 
     /// The required body content and the statuses it applies to; nil accepts any body.
     private let bodyExpectation: (body: HealthCheckBodyMatcher, statuses: [ClosedRange<Int>])?
+    private let drainStatuses: [ClosedRange<Int>]
     private var reader: BufferedResponseReader
 
     /// Creates a reader.
@@ -24,7 +25,13 @@ struct HealthCheckResponseReader {
     /// - Parameters:
     ///   - isHeadRequest: Whether the request's method is HEAD.
     ///   - body: The required body content and the statuses it applies to. Nil accepts any body.
-    init(isHeadRequest: Bool = false, body: (HealthCheckBodyMatcher, statuses: [ClosedRange<Int>])? = nil) {
+    ///   - drainStatuses: The statuses that are exempt from `body`.
+    init(
+        isHeadRequest: Bool = false,
+        body: (HealthCheckBodyMatcher, statuses: [ClosedRange<Int>])? = nil,
+        drainStatuses: [ClosedRange<Int>] = []
+    ) {
+        self.drainStatuses = drainStatuses
         self.bodyExpectation = body.map { ($0.0, $0.statuses) }
         self.reader = BufferedResponseReader(
             isHeadRequest: isHeadRequest,
@@ -68,7 +75,8 @@ struct HealthCheckResponseReader {
 
     /// Returns the body content required for this status, if any.
     private func expectedBody(forStatus status: Int) -> HealthCheckBodyMatcher? {
-        self.bodyExpectation.flatMap { $0.statuses.contains { $0.contains(status) } ? $0.body : nil }
+        if self.drainStatuses.contains(where: { $0.contains(status) }) { return nil }
+        return self.bodyExpectation.flatMap { $0.statuses.contains { $0.contains(status) } ? $0.body : nil }
     }
 
     private func matchBody(status: Int, against matcher: HealthCheckBodyMatcher) -> Outcome {

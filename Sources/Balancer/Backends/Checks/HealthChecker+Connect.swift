@@ -85,7 +85,17 @@ extension HealthChecker {
         HealthCheckHandler(expecting: self.probe.expectedResponse) { [weak self] status, failureReason in
             guard let self else { return }
             if self.currentCheckID == check { self.failureReason = failureReason }
-            if let status {
+            if let status, self.probe.drainStatuses.contains(where: { $0.contains(status) }) {
+                let isAccepted: Bool = self.acceptsDrainStatus()
+                self.perform(
+                    self.stateMachine.receivedDrainStatus(
+                        checkID: check,
+                        status: status,
+                        isAccepted: isAccepted,
+                        using: &self.random
+                    )
+                )
+            } else if let status {
                 self.perform(
                     self.stateMachine.receivedResponse(checkID: check, status: status, using: &self.random)
                 )

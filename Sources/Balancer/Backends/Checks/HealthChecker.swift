@@ -66,6 +66,8 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
     /// Whether the backend responded to the last check, but with an unexpected status or content.
     private(set) var wasRejected: Bool = false
     var sourceAddresses: [SocketAddress] = []
+    /// Returns whether a drain status now drains the backend, rather than counting as a failure.
+    var acceptsDrainStatus: () -> Bool = { true }
     var measuresRoundTrip: Bool = false
     /// The round-trip time of the last connection in microseconds.
     var roundTrip: Int?

@@ -93,7 +93,8 @@ extension DataPlaneClusterBridge {
                 isUp: healthReport.isUp,
                 consecutiveResults: Int(healthReport.consecutiveResults),
                 age: .milliseconds(Int64(healthReport.ageMilliseconds)),
-                upFor: healthReport.upForMilliseconds.map { .milliseconds(Int64($0)) }
+                upFor: healthReport.upForMilliseconds.map { .milliseconds(Int64($0)) },
+                drainingFor: healthReport.drainingForMilliseconds.map { .milliseconds(Int64($0)) }
             )
             if self.supervisors[pool].receive(observation, aboutBackend: backend, from: member.name) {
                 changed.insert(pool)

@@ -271,7 +271,10 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
                     isUp: observation.isUp,
                     consecutiveResults: UInt16(clamping: observation.consecutiveResults),
                     ageMilliseconds: UInt32(clamping: observation.age.nanoseconds / 1_000_000),
-                    upForMilliseconds: observation.upFor.map { UInt32(clamping: $0.nanoseconds / 1_000_000) }
+                    upForMilliseconds: observation.upFor.map { UInt32(clamping: $0.nanoseconds / 1_000_000) },
+                    drainingForMilliseconds: observation.drainingFor.map {
+                        UInt32(clamping: $0.nanoseconds / 1_000_000)
+                    }
                 )
             }
         }

@@ -27,8 +27,6 @@ extension PoolSupervisor {
         for index in backendIndices {
             let key = self.backendList.gossipIDs[index].rawValue
             let checkers = assignment.checkerNames(forBackend: key, count: HealthCheckerAssignment.candidatesPerBackend)
-            // A node that loses its route to a backend would otherwise notice only when new connections fail.
-            self.backends[index].healthState?.alwaysChecks = self.policy.checksOnEveryNode
             let isNew = self.updateHealthState(ofBackend: index) {
                 $0.setCheckerCandidates(to: checkers, excludingFaulty: self.faultyMembers, now: $1)
             }
@@ -37,6 +35,13 @@ extension PoolSupervisor {
             if self.backends[index].healthState?.isCheckingLocally == true { self.startHealthChecks(ofBackend: index) }
         }
         return isChanged
+    }
+
+    /// Whether this node must check a backend even if other members do.
+    private func alwaysChecks(backend index: Int) -> Bool {
+        // A node that loses its route to a backend would otherwise notice only when new connections fail.
+        self.policy.checksOnEveryNode
+            || self.hasMemberWithoutSelfDrains && self.sharedPool.configuration.healthCheck?.hasDrainStatuses == true
     }
 
     /// Applies an event to a backend's health state.
@@ -48,14 +53,18 @@ extension PoolSupervisor {
         _ applyEvent: (inout BackendHealthConsensus, Duration) -> BackendHealthConsensus.Change
     ) -> Bool {
         let now = self.now()
+        let drain: SelfDrain? = self.backends[backendIndex].selfDrain
+        let alwaysChecks: Bool = self.alwaysChecks(backend: backendIndex)
+        self.backends[backendIndex].healthState?.alwaysChecks = alwaysChecks
         guard let change = self.backends[backendIndex].updateHealthState(now: now, applyEvent) else { return false }
         self.perform(change.checkAction, backend: backendIndex)
+        self.logSelfDrain(ofBackend: backendIndex, previous: drain)
         switch change.transition {
-        case .unchanged: return false
+        case .unchanged: return drain != self.backends[backendIndex].selfDrain
         case .becameUp:
             self.backends[backendIndex].downCauses.clearCheckFailure()
             self.forgetFailures(ofBackend: backendIndex)
-            self.log(backendIndex: backendIndex, "backend is up", [:])
+            if !self.backends[backendIndex].drainsItself { self.log(backendIndex: backendIndex, "backend is up", [:]) }
             // End any ejection when the backend comes back up: it is often a new process, so earlier failures no longer
             // count.
             if self.backends[backendIndex].ejection?.endEjection(now: now) == true {
@@ -144,6 +153,12 @@ extension PoolSupervisor {
         self.backends[backendIndex].checker = checker
         checker.measuresRoundTrip = self.zoneMap != nil
         checker.sourceAddresses = self.sharedPool.settings.sourceAddresses
+        if check.hasDrainStatuses {
+            checker.acceptsDrainStatus = { [weak self] in
+                guard let self, let index = self.backendList.index(of: shared) else { return false }
+                return self.backends[index].healthState?.acceptsDrainStatus == true
+            }
+        }
         checker.start()
     }
 
@@ -182,10 +197,12 @@ extension PoolSupervisor {
             self.backends[backendIndex].isReportedUpOnlyByPeers, self.backends[backendIndex].isReportedDownOnlyByPeers
         )
         let wasUp: Bool? = self.backends[backendIndex].healthState?.localObservation(now: self.now())?.isUp
+        let wasDraining: Bool = self.backends[backendIndex].drainsItself
         let isChanged = self.updateHealthState(ofBackend: backendIndex, reason: reason) {
             $0.recordCheck(history, now: $1)
         }
-        if wasUp != self.backends[backendIndex].healthState?.localObservation(now: self.now())?.isUp {
+        let isDrainChanged: Bool = wasDraining != self.backends[backendIndex].drainsItself
+        if isDrainChanged || wasUp != self.backends[backendIndex].healthState?.localObservation(now: self.now())?.isUp {
             self.onHealthReportChanged()
         }
         let isBack = history.lastCheckPassed && self.endEjectionIfRecovered(ofBackend: backendIndex)

@@ -27,7 +27,9 @@ extension PoolSupervisor {
         // on.
         let able = members.filter { !$0.metadata.isDraining }
         let checking = (able.isEmpty ? members : able).map(\.identity.name)
-        guard checking != self.healthCheckingMembers else { return }
+        let hasOlder: Bool = members.contains { $0.protocolNumber ?? .max < GossipProtocolVersion.firstWithSelfDrains }
+        guard checking != self.healthCheckingMembers || hasOlder != self.hasMemberWithoutSelfDrains else { return }
+        self.hasMemberWithoutSelfDrains = hasOlder
         self.healthCheckingMembers = checking
         self.updateConnectionLimitShare()
         self.assignHealthChecks()

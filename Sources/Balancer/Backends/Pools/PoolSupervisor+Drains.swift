@@ -13,7 +13,8 @@ extension SupervisedBackend {
     /// draining within the deadline.
     func mayKeepStickySessions(of pool: Pool, policy: PoolPolicy, unixMilliseconds: UInt64) -> Bool {
         if self.isRechecking { return self.keepsStickySessions }
-        guard let sticky = pool.stickySessions, self.overrides.isDraining || self.weight == 0 || self.awaitsFirstCheck
+        let isDrained: Bool = self.state == .draining && !self.isUsable
+        guard let sticky = pool.stickySessions, isDrained || self.weight == 0 || self.awaitsFirstCheck
         else { return false }
         guard policy.keepsDrainingSessions else { return false }
         var condition = self.healthInputs
@@ -53,11 +54,13 @@ extension SupervisedBackend {
         return self.drainEndUnixMilliseconds(timeout: max(deadline, sticky ?? .zero))
     }
 
-    /// Returns the start of the backend's drain plus `deadline`, in Unix milliseconds, or nil without a drain or
-    /// deadline.
+    /// Returns the start of the operator's or the backend's own drain, whichever is earlier, plus `deadline`.
+    ///
+    /// The result is in Unix milliseconds, or nil without a drain or deadline.
     fileprivate func drainEndUnixMilliseconds(timeout deadline: Duration?) -> UInt64? {
-        guard let deadline, self.overrides.isDraining, let drain = self.overrides.drain else { return nil }
-        return drain.time.milliseconds &+ deadline.nanoseconds / 1_000_000
+        let byOperator: UInt64? = self.overrides.isDraining ? self.overrides.drain?.time.milliseconds : nil
+        guard let deadline, let start = byOperator ?? self.selfDrainStartMilliseconds else { return nil }
+        return min(start, self.selfDrainStartMilliseconds ?? start) &+ deadline.nanoseconds / 1_000_000
     }
 }
 

@@ -12,7 +12,7 @@ extension PoolSupervisor {
             self.backends[index].state = self.backends[index].healthInputs.state
             self.backends[index].slowStartBeganAt = pool.slowStart == nil ? nil : self.backends[index].upSince
         }
-        self.updateUsableBackends(now: now)
+        self.updateUsableBackends(now: now, unixMilliseconds: wall)
         for index in self.backends.indices {
             self.backends[index].keepsStickySessions = self.backends[index].mayKeepStickySessions(
                 of: pool,
@@ -75,13 +75,14 @@ extension PoolSupervisor {
     }
 
     /// Determines which backends may receive new traffic, and which clients must wait.
-    private func updateUsableBackends(now: Duration) {
+    private func updateUsableBackends(now: Duration, unixMilliseconds: UInt64) {
         let wasUsable = self.backends.contains(where: \.isUsable)
         switch self.policy.eligibility {
         case .singleActive: self.hold = self.restrictBackends(to: self.activeGate ?? ActiveGate()) ? .all : nil
         case .strict: self.hold = self.useCheckedBackends() ? .all : nil
         case .lenient: self.hold = self.useBackendsWithFallbacks()
         }
+        self.applySelfDrains(now: now, unixMilliseconds: unixMilliseconds)
         if !self.backends.contains(where: \.isUsable) {
             self.sharedPool.outageTracker.beginOutage(now: now.nanoseconds)
         } else if !wasUsable {
@@ -108,7 +109,8 @@ extension PoolSupervisor {
     /// other members.
     private func useBackendsWithFallbacks() -> PoolSnapshot.Hold? {
         let rule = PanicThreshold(maxDownPercent: self.sharedPool.configuration.panicThresholdPercent)
-        for (index, isUsable) in rule.usabilityOfBackends(in: self.backends.map(\.state)).enumerated() {
+        let states: [BackendState] = self.backends.map { $0.isDrainedOnlyByItself ? .down : $0.state }
+        for (index, isUsable) in rule.usabilityOfBackends(in: states).enumerated() {
             self.backends[index].isUsable = isUsable && !self.backends[index].isRechecking
         }
         let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configuration.backupLevel)

@@ -48,6 +48,10 @@ package struct SupervisedBackend: Sendable {
     package var keepsStickySessions = false
     /// The drain deadline for remaining sticky sessions and TCP streams, in Unix milliseconds; nil if there is none.
     @Boxed package var drainDeadlineMilliseconds: UInt64?
+    /// Whether the backend's own drain is ignored, because too few other backends are up.
+    var isSelfDrainIgnored: Bool = false
+    /// The start of the backend's own drain in Unix milliseconds; nil while its deadlines do not apply.
+    @Boxed var selfDrainStartMilliseconds: UInt64?
     /// Whether the backend's TCP streams must be closed.
     var shouldCloseTCPStreams = false
     /// When the backend's slow start began, which is when it came up; nil without slow start.
@@ -82,6 +86,7 @@ package struct SupervisedBackend: Sendable {
             context: rules,
             isAdded: former != nil || joinedAt != nil
         )
+        if self.selfDrain == nil { (self.isSelfDrainIgnored, self.selfDrainStartMilliseconds) = (false, nil) }
         if self.healthState?.state != .down { self.downCauses.clearCheckFailure() }
         if !rules.canEject {
             self.ejection = nil
@@ -109,13 +114,15 @@ package struct SupervisedBackend: Sendable {
         }
         // A backend that was already serving starts as up, until the newly configured health check marks it down.
         let wasInUse = former.map { $0.isUsable || $0.keepsStickySessions && !$0.awaitsFirstCheck } ?? false
-        return BackendHealthConsensus(
+        var health: BackendHealthConsensus = BackendHealthConsensus(
             nodeName: context.nodeName,
             timing: timing,
             state: wasInUse ? .up : .unchecked,
             isAddedAtRuntime: isAdded,
             now: context.now
         )
+        if check.hasDrainStatuses { health.allowSelfDrain(continuing: former?.healthState) }
+        return health
     }
 }
 
@@ -163,7 +170,7 @@ extension SupervisedBackend {
         BackendHealthInputs(
             healthCheckState: self.healthState?.state,
             isEjected: self.isEjected,
-            isDraining: self.overrides.isDraining,
+            isDraining: self.overrides.isDraining || self.drainsItself,
             isUnresolved: self.isUnresolved
         )
     }

@@ -40,6 +40,8 @@ struct BackendDrainMonitor {
     {
         guard let backend else { return .ended("is no longer in the configuration") }
         guard backend.state == .draining else { return .ended("is no longer draining") }
+        // The pool may return to a backend that only drains itself at any time.
+        guard !backend.isDrainedOnlyByItself else { return .ended("is no longer drained by an operator") }
         // A backend that still serves sticky sessions is not idle even with no requests in flight, since their clients
         // may return at any time.
         let inFlight: Int = max(backend.inFlight.cluster, backend.inFlight.local)

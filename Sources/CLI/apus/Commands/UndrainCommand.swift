@@ -23,8 +23,10 @@ struct UndrainCommand: ParsableCommand {
         var present: [BackendArgument] = []
         let targets: [BackendArgument] = try admin.apply(command) { target, response in
             let isDrained: Bool = response.backend?.activeDrainOverride != nil
+            let state: String =
+                response.backend?.drainReason.map { "undrained, but it still drains itself (\($0))" } ?? "not draining"
             Console.print(
-                "\(target): \(isDrained ? "still drained under another name; see apus overrides" : "not draining")"
+                "\(target): \(isDrained ? "still drained under another name; see apus overrides" : state)"
             )
             response.warnIfNotPersisted()
             if response.backend != nil { present.append(target) }

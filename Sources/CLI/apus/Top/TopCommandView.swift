@@ -112,8 +112,11 @@ struct TopCommandView {
             numberCells: [weight] + Self.trafficCells(backend.traffic),
             style: backend.state.style
         )
-        guard let cause = ReportFormatter.downReason(of: backend) else { return row }
-        return row + wrapped("    \(cause)").map { ScreenLine(text: $0, style: .alarm) }
+        guard let cause = ReportFormatter.downReason(of: backend) ?? backend.drainReason else { return row }
+        return row
+            + wrapped("    \(cause)").map {
+                ScreenLine(text: $0, style: backend.downStatus == nil ? backend.state.style : .alarm)
+            }
     }
 
     // MARK: Lines

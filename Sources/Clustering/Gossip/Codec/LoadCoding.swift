@@ -38,7 +38,10 @@ extension PayloadWriter {
         writeHealthReports(message.healthReports, isLastField: message.report.rateLimitUsage.isEmpty && !hasClients)
         writeRateLimitUsage(message.report.rateLimitUsage, isLastField: !hasClients)
         if hasClients { writeClientConnectionCounts(message.report.clientCounts) }
-        if let round = message.round { writeByte(round) }
+        if let round = message.round {
+            writeByte(round)
+            writeDrainAges(message.healthReports)
+        }
         return endMessage(startingAt: mark)
     }
 
@@ -80,8 +83,26 @@ extension PayloadWriter {
         let mark = beginMessage(.healthReports)
         writeString(owner.name)
         writeVarint(owner.epoch)
-        self.writeHealthReports(healthReports, isLastField: true)
+        self.writeHealthReports(
+            healthReports,
+            isLastField: healthReports.allSatisfy { $0.drainingForMilliseconds == nil }
+        )
+        writeDrainAges(healthReports)
         return endMessage(startingAt: mark)
+    }
+
+    /// Appends the index and drain age of each report whose backend drains itself, or nothing if there is none.
+    ///
+    /// Releases before protocol 11 stop reading before this field.
+    private mutating func writeDrainAges(_ healthReports: [HealthReport]) {
+        let count: Int = healthReports.count { $0.drainingForMilliseconds != nil }
+        guard count > 0 else { return }
+        writeVarint(UInt64(count))
+        for (index, healthReport) in healthReports.enumerated() {
+            guard let age = healthReport.drainingForMilliseconds else { continue }
+            writeVarint(UInt64(index))
+            writeVarint(UInt64(age))
+        }
     }
 
     /// Appends a list of health reports.
@@ -130,7 +151,7 @@ extension PayloadReader {
             guard let key = readFixed64(), let inFlight = readVarint32() else { return nil }
             message.report.backendCounts.append(.init(key: BackendKey(rawValue: key), inFlight: inFlight))
         }
-        guard let healthReports = readHealthReports() else { return nil }
+        guard let healthReports = readHealthReportList() else { return nil }
         message.healthReports = healthReports
         guard remainingByteCount > 0 else { return message }
         guard let useCount = readEntryCount(minEntrySize: 9) else { return nil }
@@ -143,7 +164,7 @@ extension PayloadReader {
         guard let counts = readClientConnectionCounts() else { return nil }
         message.report.clientCounts = counts
         if remainingByteCount > 0 { message.round = readByte() }
-        return message
+        return readDrainAges(into: &message.healthReports) ? message : nil
     }
 
     private mutating func readClientConnectionCounts() -> [LoadReport.ClientCount]? {
@@ -167,8 +188,24 @@ extension PayloadReader {
         return MemberIdentity(name: name, epoch: epoch)
     }
 
-    /// Reads a list of health reports.
+    /// Reads the health reports of a state transfer.
     mutating func readHealthReports() -> [HealthReport]? {
+        guard var healthReports = readHealthReportList() else { return nil }
+        return readDrainAges(into: &healthReports) ? healthReports : nil
+    }
+
+    /// Reads the drain ages, if present, and returns whether they are valid.
+    private mutating func readDrainAges(into healthReports: inout [HealthReport]) -> Bool {
+        guard remainingByteCount > 0 else { return true }
+        guard let total = readEntryCount(minEntrySize: 2) else { return false }
+        for _ in 0..<total {
+            guard let index = readVarint(), index < healthReports.count, let age = readVarint32() else { return false }
+            healthReports[Int(index)].drainingForMilliseconds = age
+        }
+        return true
+    }
+
+    private mutating func readHealthReportList() -> [HealthReport]? {
         guard let total = readEntryCount(minEntrySize: 10) else { return nil }
         var healthReports: [HealthReport] = []
         healthReports.reserveCapacity(total)
@@ -213,4 +250,7 @@ extension LoadReport.ClientCount {
 extension HealthReport {
     /// The wire encoding of the backend's uptime: 0 for unknown, otherwise milliseconds plus one.
     var backendUptimeWireValue: UInt64 { self.upForMilliseconds.map { UInt64($0) + 1 } ?? 0 }
+
+    /// The most bytes that the drain's age and the report's index add to a message.
+    var maxDrainAgeBytes: Int { self.drainingForMilliseconds.map { 2 + PayloadWriter.varintSize(of: UInt64($0)) } ?? 0 }
 }

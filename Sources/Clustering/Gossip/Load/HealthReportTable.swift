@@ -6,6 +6,8 @@ struct HealthReportTable: Sendable {
         var checkedAt: Duration
         /// When the member saw the backend come up.
         var upSince: Duration?
+        /// The age of the backend's own drain at ``reportedAt``.
+        var drainingForMilliseconds: UInt32?
         var reportedAt: Duration
         /// When the health report came from the member itself; nil when it came in a state transfer.
         var receivedDirectlyAt: Duration?
@@ -46,6 +48,7 @@ struct HealthReportTable: Sendable {
                 streak: healthReport.consecutiveResults,
                 checkedAt: checkedAt,
                 upSince: healthReport.upForMilliseconds.map { now - .milliseconds(Int64($0)) },
+                drainingForMilliseconds: healthReport.drainingForMilliseconds,
                 reportedAt: now,
                 receivedDirectlyAt: priorityPeriod == nil ? now : nil
             )
@@ -61,7 +64,10 @@ struct HealthReportTable: Sendable {
                 isUp: stored.isUp,
                 consecutiveResults: stored.streak,
                 ageMilliseconds: UInt32(clamping: (now - stored.checkedAt).wholeMilliseconds),
-                upForMilliseconds: stored.upSince.map { UInt32(clamping: (now - $0).wholeMilliseconds) }
+                upForMilliseconds: stored.upSince.map { UInt32(clamping: (now - $0).wholeMilliseconds) },
+                drainingForMilliseconds: stored.drainingForMilliseconds.map {
+                    UInt32(clamping: UInt64($0) + (now - stored.reportedAt).wholeMilliseconds)
+                }
             )
         }
     }

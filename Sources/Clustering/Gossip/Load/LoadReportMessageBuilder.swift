@@ -6,7 +6,7 @@ struct LoadReportMessageBuilder: Sendable {
     private static let maxMessagesPerTick = 4
     /// The maximum size in bytes of a load message without its rates, counts and health reports.
     private static let messageOverheadBytes = 48
-    private static let maxEntryBytes: Int = 21
+    private static let maxEntryBytes: Int = 28
     /// The maximum number of unchanged per-client connection counts resent per gossip interval, which leaves room for
     /// changed ones.
     private static let maxUnchangedClientCountsPerTick = 128
@@ -73,7 +73,7 @@ struct LoadReportMessageBuilder: Sendable {
         healthReportsUpdatedAt = now
         let taken = self.healthReports
         selectors[Kind.health.rawValue].replaceEntries(count: taken.count, sendsRemovedAsZero: false) {
-            (taken[$0].key.rawValue, taken[$0].isUp ? 1 : 0)
+            (taken[$0].key.rawValue, taken[$0].drainingForMilliseconds != nil ? 2 : taken[$0].isUp ? 1 : 0)
         }
     }
 
@@ -176,6 +176,7 @@ struct LoadReportMessageBuilder: Sendable {
             return 8 + PayloadWriter.varintSize(of: UInt64(health.consecutiveResults) << 1)
                 + PayloadWriter.varintSize(of: UInt64(health.ageMilliseconds))
                 + PayloadWriter.varintSize(of: health.backendUptimeWireValue)
+                + health.maxDrainAgeBytes
         case .poolRates:
             message.report.poolRates.append(
                 .init(key: PoolKey(rawValue: key), milliPicksPerSecond: UInt32(clamping: value))
@@ -207,6 +208,9 @@ struct LoadReportMessageBuilder: Sendable {
         let elapsed = (now - healthReportsUpdatedAt).wholeMilliseconds
         healthReport.ageMilliseconds = UInt32(clamping: UInt64(healthReport.ageMilliseconds) &+ elapsed)
         healthReport.upForMilliseconds = healthReport.upForMilliseconds.map { UInt32(clamping: UInt64($0) &+ elapsed) }
+        healthReport.drainingForMilliseconds = healthReport.drainingForMilliseconds.map {
+            UInt32(clamping: UInt64($0) &+ elapsed)
+        }
         return healthReport
     }
 }

@@ -15,18 +15,24 @@ package struct HealthReport: Sendable, Equatable {
     ///
     /// Nil if the backend is down or no member saw it come up. All nodes derive the slow start ramp from this value.
     package var upForMilliseconds: UInt32?
+    /// Milliseconds since the backend began to drain itself, or nil if it does not.
+    ///
+    /// Such a backend is reported as up.
+    package var drainingForMilliseconds: UInt32?
 
     package init(
         key: BackendKey,
         isUp: Bool,
         consecutiveResults: UInt16,
         ageMilliseconds: UInt32,
-        upForMilliseconds: UInt32? = nil
+        upForMilliseconds: UInt32? = nil,
+        drainingForMilliseconds: UInt32? = nil
     ) {
         self.key = key
         self.isUp = isUp
         self.consecutiveResults = consecutiveResults
         self.ageMilliseconds = ageMilliseconds
         self.upForMilliseconds = upForMilliseconds
+        self.drainingForMilliseconds = drainingForMilliseconds
     }
 }

@@ -98,7 +98,7 @@ extension PoolReport {
     private func part(for backend: BackendReport) -> Part { Part(backend.name, subject: "pools", name, backend.name) }
 
     private func reason(of backend: BackendReport) -> String {
-        guard backend.state == .up else { return backend.downReason ?? backend.state.rawValue }
+        guard backend.state == .up else { return backend.stateReason ?? backend.state.rawValue }
         if let reason = backend.failing ?? backend.downElsewhere { return reason }
         if backend.hasLostWeight { return "its weight is reduced to \(backend.weightPercent)%" }
         return backend.failsOften

@@ -19,7 +19,7 @@ package struct BackendStatus: Codable, Sendable, Equatable {
         package init(name: String, backend: String, in pool: PoolReport) {
             let parts: [BackendReport] = pool.backends.filter { $0.isNamed(backend) }
             let worst: BackendReport? = parts.first { $0.state != .up } ?? parts.first
-            (self.name, state, downReason) = (name, worst?.state, worst?.downReason)
+            (self.name, state, downReason) = (name, worst?.state, worst?.stateReason)
             inFlight = parts.reduce(0) { $0 + Int($1.traffic.inFlight) }
             othersUp = pool.backends.count { $0.isServing && !$0.isNamed(backend) }
         }

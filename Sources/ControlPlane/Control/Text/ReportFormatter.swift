@@ -74,9 +74,19 @@ package enum ReportFormatter {
                 )
             }
         }
-        return table.lines + activeLines(pools) + zoneLines(pools) + maxConnectionsModeLines(pools)
+        return table.lines + selfDrainLines(pools) + activeLines(pools) + zoneLines(pools)
+            + maxConnectionsModeLines(pools)
             + backendSourceLines(pools)
             + sourceErrorLines(sourceErrors)
+    }
+
+    private static func selfDrainLines(_ pools: [PoolReport]) -> [String] {
+        let rows: [[String]] = pools.flatMap { pool in
+            pool.backends.compactMap { backend in backend.drainReason.map { [pool.name, backend.name, $0] } }
+        }
+        var table: TextTable = TextTable([("POOL", .left), ("BACKEND", .left), ("DRAINS ITSELF BECAUSE", .left)])
+        for row in rows { table.add(row) }
+        return rows.isEmpty ? [] : [""] + table.lines
     }
 
     private static func activeLines(_ pools: [PoolReport]) -> [String] {

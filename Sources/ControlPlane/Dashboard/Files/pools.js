@@ -23,6 +23,7 @@ export function reasons(backend) {
     const { origin, expires_seconds: end } = backend.drain_decision;
     texts.push(`drained at ${origin}${end === undefined ? "" : `, for ${span(end)} more`}`);
   }
+  if (backend.drain_reason) texts.push(`drains itself (${backend.drain_reason})`);
   if (backend.keeps_sessions) texts.push("keeps its sessions");
   if (backend.state === "up" && backend.warmth < 100) texts.push(`warming up: ${backend.warmth} % of its weight`);
   if (backend.state === "up" && backend.failing) texts.push(backend.failing);

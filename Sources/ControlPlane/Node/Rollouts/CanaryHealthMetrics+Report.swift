@@ -17,7 +17,8 @@ extension CanaryHealthMetrics {
         self.isHealthy = isHealthy
         self.listeners = report.listeners.map { ListenerUsage($0) }
         for pool in report.pools {
-            self.backendsDown += pool.backends.count { $0.state == .down }
+            // A wrong check path drains the backends if its status is one of `drain_statuses`.
+            self.backendsDown += pool.backends.count { $0.state == .down || $0.isDrainedOnlyByItself }
             var counted = Self.outcomes(byStatus: pool.responsesByStatus)
             let reasons = pool.errorsByReason.filter { Self.serverErrorReasonNames.contains($0.key) }
             // Also count failures by error reason, since aborted responses and failed layer 4 connections have no 5xx status.

@@ -303,6 +303,7 @@ extension ProxyServer {
             backend.state = BackendReport.State(rawValue: known.state.reportedName) ?? .down
             backend.inFlight.cluster += supervisorState.remoteInFlightByBackend[index]
             backend.setWeightFactors(known.rating, slowStart: supervisorState.slowStartFactors[index])
+            backend.drainReason = known.selfDrain?.reason
             backend.failing = known.failureDescription
             backend.servesStickySessions = known.keepsStickySessions
             if known.keepsStickySessions { backend.recentStickySessions = sum?.stickySessionCount }
