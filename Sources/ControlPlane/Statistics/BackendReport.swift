@@ -51,6 +51,8 @@ package struct BackendReport: Sendable, Equatable {
     package var inFlight = InFlightCounts()
     package var counts = CumulativeCounters()
     package var idleConnections = 0
+    /// The backup level, or nil for a primary backend.
+    package var backupLevel: Int?
     /// The drain deadline for remaining sticky sessions and TCP streams, in Unix seconds; nil if there is none.
     package var drainDeadlineUnixSeconds: Int?
     /// When the drain closes the backend's tunnels, in Unix seconds; nil if it does not.
@@ -162,6 +164,9 @@ extension BackendReport {
 
     /// Whether the backend drains itself and no operator drains it.
     package var isDrainedOnlyByItself: Bool { drainReason != nil && activeDrainOverride == nil }
+
+    /// Whether the backend has left the pool, and is listed only for its remaining requests.
+    var isRemoved: Bool { state == .draining && activeDrainOverride == nil && drainReason == nil }
 
     /// Why the backend is down or drains itself.
     package var stateReason: String? { downReason ?? (state == .draining ? drainReason : nil) }

@@ -70,7 +70,7 @@ extension AdminAddressOption {
     private static func requireUp(_ minUp: Int, without targets: [BackendArgument], in pools: [PoolReport]) throws {
         for pool in pools {
             let names: [String] = targets.filter { $0.pool == pool.name }.map(\.backend)
-            let count: Int = pool.backends.count { $0.isServing && !names.contains(where: $0.isNamed) }
+            let count: Int = pool.upCount(afterDraining: names)
             guard !names.isEmpty, count < minUp else { continue }
             throw ExitStatus.failure(
                 "nothing was drained: it would leave \(count) up in \(pool.name), and the minimum is \(minUp)"

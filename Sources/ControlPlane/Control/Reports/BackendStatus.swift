@@ -8,7 +8,7 @@ package struct BackendStatus: Codable, Sendable, Equatable {
         package var state: BackendReport.State?
         package var downReason: String?
         package var inFlight: Int
-        /// The number of other backends in the pool that are serving.
+        /// The number of other backends in the pool that count toward `--min-up`.
         package var othersUp: Int
 
         private enum CodingKeys: String, CodingKey {
@@ -21,7 +21,7 @@ package struct BackendStatus: Codable, Sendable, Equatable {
             let worst: BackendReport? = parts.first { $0.state != .up } ?? parts.first
             (self.name, state, downReason) = (name, worst?.state, worst?.stateReason)
             inFlight = parts.reduce(0) { $0 + Int($1.traffic.inFlight) }
-            othersUp = pool.backends.count { $0.isServing && !$0.isNamed(backend) }
+            othersUp = pool.upCount(afterDraining: [backend])
         }
     }
 

@@ -89,6 +89,7 @@ extension BackendReport: JSONFieldCodable {
             try json.field("failures", &counts.failures)
             try json.optionalField("sessions_end", &drainDeadlineUnixSeconds)
             try json.optionalField("tunnels_end", &tunnelDeadlineUnixSeconds)
+            try json.optionalField("backup", &backupLevel)
             try json.optionalField("other_addresses", &otherAddresses)
         }
     }

@@ -50,7 +50,9 @@ final class BackendSurvey: Sendable {
             from: cluster
         )
         status.members += result.reports.compactMap { name, report in
-            report.pools.first { $0.name == pool }.map { BackendStatus.Member(name: name, backend: backend, in: $0) }
+            report.pools.first { $0.name == pool }.map {
+                BackendStatus.Member(name: name, backend: backend, in: $0.withBackupLevels(of: local))
+            }
         }
         status.unresponsiveMembers = result.unresponsive + result.unsupportedMembers
         return status

@@ -366,6 +366,7 @@ extension BackendReport {
             self.otherAddresses = (own == nil ? configured.resolvedAddresses : [configured.address]).map(\.text)
         }
         self.zone = configured.zone
+        self.backupLevel = configured.backupLevel > 0 ? configured.backupLevel : nil
         self.configuredWeight = configured.weight
         let inFlight = shared.load.inFlight
         self.inFlight = InFlightCounts(local: inFlight, cluster: inFlight)
