@@ -40,7 +40,7 @@ extension PoolSupervisor {
     /// Whether this node must check a backend even if other members do.
     private func alwaysChecks(backend index: Int) -> Bool {
         // A node that loses its route to a backend would otherwise notice only when new connections fail.
-        self.policy.checksOnEveryNode
+        self.policy.checksOnEveryNode || self.backends[index].hasConnectionFailures
             || self.hasMemberWithoutSelfDrains && self.sharedPool.configuration.healthCheck?.hasDrainStatuses == true
     }
 
@@ -174,6 +174,7 @@ extension PoolSupervisor {
         let now = self.now()
         self.record(roundTrip: checker.roundTrip.take(), ofBackend: backend)
         checker.measuresRoundTrip = self.zoneMap != nil
+        if outcome.failure == nil { self.backends[backend].checkPassed(atTrafficAddress: checker.target == nil) }
         self.backends[backend].healthCheckEnded(timeoutPhase: checker.lastTimeoutPhase, now: now)
         self.backends[backend].didRejectCheck = checker.wasRejected
         let reason = outcome.failure?.message(detail: checker.failureReason)

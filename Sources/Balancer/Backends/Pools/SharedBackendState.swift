@@ -72,6 +72,8 @@ package final class SharedBackendState: Sendable {
         self.failedRequestsSinceCheck.wrappingAdd(1, ordering: .relaxed)
     }
 
+    var hasFailedSinceCheck: Bool { self.failedRequestsSinceCheck.load(ordering: .relaxed) > 0 }
+
     /// Returns the number of failed requests since the previous call.
     func takeFailedRequestCount() -> Int { self.failedRequestsSinceCheck.exchange(0, ordering: .relaxed) }
 

@@ -138,6 +138,21 @@ extension SupervisedBackend {
         return count == 1 ? last.message : "\(count) consecutive failures, last: \(last.message)"
     }
 
+    /// Whether the backend is reported as failing because of its connections, which a passed check disproves.
+    var hasConnectionFailures: Bool {
+        guard let last = self.recentFailures?.last, self.failureDescription != nil else { return false }
+        return last.isConnectFailure || last.ejectionCause == .connections
+    }
+
+    /// Forgets connection failures, since on a quiet site no request may follow to do that.
+    ///
+    /// A check of another port, or after broken responses, proves less, so the failures must also have stopped.
+    mutating func checkPassed(atTrafficAddress: Bool) {
+        guard self.hasConnectionFailures else { return }
+        let isDisproved: Bool = atTrafficAddress && self.recentFailures?.last.isConnectFailure == true
+        if isDisproved || !self.sharedState.hasFailedSinceCheck { self.recentFailures = nil }
+    }
+
     var isEjected: Bool { self.ejection?.isEjected == true }
 
     var weight: Int { self.overrides.effectiveWeight(configuredWeight: self.configuration.weight) }
