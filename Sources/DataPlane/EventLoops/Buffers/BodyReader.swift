@@ -9,7 +9,7 @@ package struct BodyReader {
         case length(UInt64)
         case chunked(ChunkedDecoder)
         case untilClose
-        /// A WebSocket server's frames, which are forwarded unchanged until the connection closes.
+        /// WebSocket frames, which are forwarded unchanged until the connection closes.
         case webSocket(WebSocketFrameTracker)
     }
 
@@ -63,14 +63,14 @@ package struct BodyReader {
         }
     }
 
-    /// A reader for the bytes that a WebSocket server sends.
-    package static var webSocketReader: Self {
+    /// Returns a reader for the bytes that a WebSocket's client or server sends.
+    package static func webSocketReader(fromClient: Bool) -> Self {
         var reader = Self(ResponseFraming.untilClose)
-        reader.framing = .webSocket(WebSocketFrameTracker())
+        reader.framing = .webSocket(WebSocketFrameTracker(isMasked: fromClient))
         return reader
     }
 
-    /// Whether a WebSocket is between two frames, and its server has not sent a Close frame.
+    /// Whether a WebSocket is between two frames, and its sender has not sent a Close frame.
     package var canInsertCloseFrame: Bool {
         if case .webSocket(let frames) = self.framing { frames.canInsertCloseFrame } else { false }
     }

@@ -1,15 +1,19 @@
-/// Follows the frame boundaries in the bytes that a WebSocket server sends (RFC 6455 section 5.2).
+/// Follows the frame boundaries in the bytes that one side of a WebSocket sends (RFC 6455 section 5.2).
 struct WebSocketFrameTracker {
     private enum State: Equatable {
         case betweenFrames
         case length
         case extendedLength(value: UInt64, bytesLeft: Int)
         case payload(bytesLeft: UInt64)
-        /// The server has sent a Close frame, or bytes that are not a valid frame.
+        /// The sender has sent a Close frame, or bytes that are not a valid frame.
         case ended
     }
 
     private var state = State.betweenFrames
+    /// Whether the sender is the client, whose frames carry a masking key.
+    private let isMasked: Bool
+
+    init(isMasked: Bool) { self.isMasked = isMasked }
 
     /// Whether a Close frame may follow the bytes seen so far.
     var canInsertCloseFrame: Bool { self.state == .betweenFrames }
@@ -28,13 +32,14 @@ struct WebSocketFrameTracker {
                 default: self.state = .ended
                 }
             case .length:
-                switch byte {
-                case ..<126: self.expectPayload(UInt64(byte))
-                case 126, 127: self.state = .extendedLength(value: 0, bytesLeft: byte == 126 ? 2 : 8)
-                // Stop tracking frames: the mask bit is set, which is invalid in a frame from a server.
+                let length: UInt8 = self.isMasked ? byte ^ 0x80 : byte
+                switch length {
+                case ..<126: self.lengthEnded(UInt64(length))
+                case 126, 127: self.state = .extendedLength(value: 0, bytesLeft: length == 126 ? 2 : 8)
+                // Stop tracking frames: the mask bit is wrong for this side.
                 default: self.state = .ended
                 }
-            case .extendedLength(let value, 1): self.expectPayload(value << 8 | UInt64(byte))
+            case .extendedLength(let value, 1): self.lengthEnded(value << 8 | UInt64(byte))
             case .extendedLength(let value, let left):
                 self.state = .extendedLength(value: value << 8 | UInt64(byte), bytesLeft: left - 1)
             case .payload(let left):
@@ -43,6 +48,10 @@ struct WebSocketFrameTracker {
             }
             offset += consumed
         }
+    }
+
+    private mutating func lengthEnded(_ length: UInt64) {
+        self.expectPayload(self.isMasked ? min(length, .max - 4) + 4 : length)
     }
 
     private mutating func expectPayload(_ length: UInt64) {

@@ -189,11 +189,12 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
         self.transport?.close()
     }
 
-    /// Detaches the exchange, and closes after pending writes or the idle timeout.
-    func closeWhenWritten(now: UInt64) {
+    /// Detaches a tunnel, and closes once both sides have finished or after `timeout`, by default the idle timeout.
+    func closeWhenWritten(timeout: UInt64?, now: UInt64) {
         self.exchange = nil
-        self.pool.worker.timers.setDeadline(self, now: now, after: self.pool.settings.idleTimeout)
+        self.pool.worker.timers.setDeadline(self, now: now, after: timeout ?? self.pool.settings.idleTimeout)
         self.transport?.endOutput()
+        self.resumeReading()
     }
 
     /// Keeps the connection writable after the backend half-closes, as tunnels require.
@@ -242,8 +243,8 @@ extension UpstreamConnection: ConnectionDelegate {
             exchange.handleResponseBytes(bytes, from: self)
         } else if let drainer = self.responseDrainer, drainer.tryDiscardBody(bytes) {
             if drainer.isComplete { self.responseDrainer = nil }
-        } else {
-            // Unsolicited bytes make the connection unusable.
+        } else if !self.allowsHalfClosure {
+            // Unsolicited bytes make the connection unusable. A detached tunnel discards them, which avoids a reset.
             self.isOpen = false
             self.close()
         }

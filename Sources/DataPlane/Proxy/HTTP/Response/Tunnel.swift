@@ -11,6 +11,8 @@ import Routing
 enum Tunnel {
     /// A WebSocket Close frame with status 1001, "going away" (RFC 6455 section 7.4.1).
     private static let webSocketGoingAwayFrame: [UInt8] = [0x88, 0x02, 0x03, 0xE9]
+    /// How long a backend has to respond to a Close frame, in nanoseconds.
+    private static let closeHandshakeTimeout: UInt64 = 5_000_000_000
 
     // MARK: The request
 
@@ -98,13 +100,36 @@ enum Tunnel {
             connection.exchange.map { $0.stateMachine.isTunnel && $0.isInFlight(at: backend) } ?? false
         }
         for connection in worker.clients.connections(where: isAffected) where isAffected(connection) {
-            self.sendWebSocketGoingAway(on: connection)
+            if self.sendGoingAwayToBackend(of: connection), let exchange = connection.exchange {
+                self.closeBackend(of: exchange, timeout: self.closeHandshakeTimeout, now: worker.now)
+            }
+            self.sendGoingAwayToClient(of: connection)
             connection.exchange?.finish(.backendWithdrawn, now: worker.now)
         }
     }
 
-    /// Sends a Close frame to a WebSocket client, unless a frame from the backend is incomplete.
+    /// Sends a Close frame to both sides of a WebSocket.
     static func sendWebSocketGoingAway(on connection: ClientConnection) {
+        _ = self.sendGoingAwayToBackend(of: connection)
+        self.sendGoingAwayToClient(of: connection)
+    }
+
+    /// Sends a Close frame to a WebSocket backend and returns true, unless a frame from the client is incomplete.
+    private static func sendGoingAwayToBackend(of connection: ClientConnection) -> Bool {
+        guard let exchange = connection.exchange, exchange.stateMachine.request == .tunnel,
+            exchange.requestBodyReader.canInsertCloseFrame, let upstream = exchange.upstream
+        else { return false }
+        // Frames to a server are masked (RFC 6455 section 5.3).
+        let frame: [UInt8] = self.webSocketGoingAwayFrame
+        let key: [UInt8] = withUnsafeBytes(of: UInt32.random(in: 0 ... .max)) { Array($0) }
+        let header: [UInt8] = [frame[0], frame[1] | 0x80]
+        let payload: [UInt8] = zip(frame[2...], key).map { $0 ^ $1 }
+        upstream.send(ByteBuffer(bytes: header + key + payload))
+        return true
+    }
+
+    /// Sends a Close frame to a WebSocket client, unless a frame from the backend is incomplete.
+    private static func sendGoingAwayToClient(of connection: ClientConnection) {
         guard let exchange = connection.exchange, exchange.stateMachine.response == .tunnel,
             exchange.responseBodyReader.canInsertCloseFrame
         else { return }
@@ -112,11 +137,11 @@ enum Tunnel {
         if connection.stream != nil { connection.endOutput() }
     }
 
-    /// Closes the backend connection once the client's last bytes are written, after both sides have finished.
-    static func closeBackend(of exchange: Exchange, now: UInt64) {
+    /// Closes the backend connection once the client's last bytes are written.
+    static func closeBackend(of exchange: Exchange, timeout: UInt64? = nil, now: UInt64) {
         guard let upstream = exchange.upstream else { return }
         exchange.upstream = nil
-        upstream.closeWhenWritten(now: now)
+        upstream.closeWhenWritten(timeout: timeout, now: now)
     }
 }
 
@@ -125,10 +150,11 @@ extension Exchange {
     func openTunnel(to pool: PerLoopPoolState, now: UInt64) {
         self.stateMachine.tunnelOpened()
         self.upstream?.allowHalfClosure()
-        self.requestBodyReader = BodyReader(ResponseFraming.untilClose)
         let protocolName = String(decoding: self.extras?.upgradeProtocol ?? [], as: UTF8.self).lowercased()
-        self.responseBodyReader =
-            protocolName == "websocket" ? .webSocketReader : BodyReader(ResponseFraming.untilClose)
+        (self.requestBodyReader, self.responseBodyReader) =
+            protocolName == "websocket"
+            ? (.webSocketReader(fromClient: true), .webSocketReader(fromClient: false))
+            : (BodyReader(ResponseFraming.untilClose), BodyReader(ResponseFraming.untilClose))
         self.releaseReplayBuffers()
         if let extras = self.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
         self.stats.status = 101
