@@ -3,6 +3,7 @@
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 HOST, RELEASE = sys.argv[1:]
 READY_AT = time.monotonic() + 2
@@ -15,7 +16,8 @@ class Handler(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("content-length", 0)))
         time.sleep(5 if self.path == "/slow" else 0.05)
         body = f"{HOST} {RELEASE}".encode()
-        self.send_response(500 if RELEASE == "broken" or time.monotonic() < READY_AT else 200)
+        is_draining = self.path == "/health" and Path(f"{HOST}.draining").exists()
+        self.send_response(404 if is_draining else 500 if RELEASE == "broken" or time.monotonic() < READY_AT else 200)
         self.send_header("content-length", len(body))
         self.end_headers()
         self.wfile.write(body)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the recipes of docs/deploying.md as printed, on two nodes under load in a network namespace. Needs root.
+# Runs the recipes of docs/deploying.md as printed, on three nodes in a network namespace, under load and without traffic. Needs root.
 #
 #   APUS       the program to check; default: built from this repository
 #   APUS_KEEP  set it to keep the directory with configurations and logs
@@ -14,7 +14,10 @@ source "$APUS_ROOT/Integration/support/servers.sh"
 # shellcheck source-path=SCRIPTDIR source=../../support/checks.sh
 source "$SUPPORT/checks.sh"
 
-# The PID namespace ends all servers with the script.
-run_checks deploys as_root unshare --net --pid --kill-child --mount-proc \
-    /usr/bin/python3 -B -u "$(dirname "$0")/recipes.py" "$APUS" "$APUS_ROOT/docs/deploying.md" "$WORK"
+for traffic in busy quiet; do
+    mkdir "$WORK/$traffic"
+    # The PID namespace ends all servers with the script.
+    run_checks "deploys-$traffic" as_root unshare --net --pid --kill-child --mount-proc \
+        /usr/bin/python3 -B -u "$(dirname "$0")/recipes.py" "$APUS" "$APUS_ROOT/docs/deploying.md" "$WORK/$traffic" "$traffic"
+done
 summarize

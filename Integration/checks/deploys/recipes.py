@@ -1,4 +1,4 @@
-"""Runs the code blocks of the page on deploys, and prints one line per check: recipes.py APUS PAGE DIRECTORY"""
+"""Runs the code blocks of the page on deploys, and prints one line per check: recipes.py APUS PAGE DIRECTORY busy|quiet"""
 
 import collections
 import contextlib
@@ -14,9 +14,10 @@ import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-APUS, PAGE, WORK = (Path(argument).resolve() for argument in sys.argv[1:])
+APUS, PAGE, WORK = (Path(argument).resolve() for argument in sys.argv[1:4])
+IS_QUIET: bool = sys.argv[4] == "quiet"
 APP = Path(__file__).resolve().with_name("app.py")
-NODES = (1, 2)
+NODES = (1, 2, 3)
 HOSTS = ("app1", "app2", "app3")
 BLOCKS = {
     section.partition("\n")[0]: re.findall(r"^```\w+\n(.*?)^```", section, re.S | re.M) for section in PAGE.read_text().split("\n## ")[1:]
@@ -24,6 +25,7 @@ BLOCKS = {
 PROGRAMS = {
     "apus": f'exec "{APUS}" "$@" --admin "unix:{WORK}/${{NODE:-1}}.sock"',
     "ssh": 'HOST=$1 exec "$2"',
+    "systemctl": 'kill -KILL "$(cat "$HOST.pid")" && rm "$HOST.pid"',
     "deploy": f"""cd "{WORK}"
         if [ -e "$HOST.pid" ]; then kill -KILL "$(cat "$HOST.pid")"; fi
         setsid {sys.executable} -B "{APP}" "$HOST" "$RELEASE" >"$HOST.log" 2>&1 </dev/null &
@@ -33,6 +35,7 @@ PROGRAMS = {
 
 
 def expect(name, is_good, detail=""):
+    name += ", without traffic" if IS_QUIET else ""
     print(f"ok {name}" if is_good else f"FAILED {name}: {detail!r}")
 
 
@@ -67,17 +70,18 @@ def releases():
 
 @contextlib.contextmanager
 def load(name, allowed=(200,)):
-    """Sends requests to both nodes, yields the list of responses, and checks their statuses."""
+    """Sends requests to all nodes, yields the list of responses, and checks their statuses. A quiet site gets them only afterwards."""
     responses, done = [], threading.Event()
 
     def client(node):
         while not done.wait(0.05):
             responses.append(request(f"127.0.0.{node}"))
 
-    with ThreadPoolExecutor(4) as clients:
-        clients.map(client, NODES * 2)
+    with ThreadPoolExecutor(2 * len(NODES)) as clients:
+        clients.map(client, () if IS_QUIET else NODES * 2)
         try:
             yield responses
+            clients.map(client, NODES if IS_QUIET else ())
             count = len(responses)
             wait_until(lambda: len(responses) > count + 20)
         finally:
@@ -120,7 +124,7 @@ def set_up():
         }
         Path(f"{node}.yaml").write_text(json.dumps(settings))
         start(f"lb-{node}", APUS, "run", f"{node}.yaml", APUS_SHARED_ADDRESS=f"127.0.0.{node}:80")
-    wait_until(lambda: shell("apus members; NODE=2 apus members", None).count(" alive ") == 4)
+    wait_until(lambda: all(shell("apus members", None, NODE=str(node)).count(" alive ") == len(NODES) for node in NODES))
 
 
 def rolling(site, loop):
@@ -151,6 +155,20 @@ def ansible(play, command):
     with load("Ansible"):
         shell(command, RELEASE="v3", ANSIBLE_INVENTORY="inventory", ANSIBLE_HOME=f"{WORK}/ansible", ANSIBLE_REMOTE_TMP=f"{WORK}/ansible")
     expect("the play reaches all servers", releases() == ["v3"] * 3, releases())
+
+
+def shutdown(site: str, hook: str) -> None:
+    install(site)
+    shell("apus undrain '*/10.0.1.13' --wait")
+    with load("a server that stops itself"), ThreadPoolExecutor(3 * len(NODES)) as clients:
+        slow = [clients.submit(request, f"127.0.0.{node}", path="/slow") for node in (() if IS_QUIET else NODES * 3)]
+        shell(hook.replace("/run/app/", "app3."), HOST="app3")
+    if slow:
+        expect("long requests finish", all(each.result()[0] == 200 for each in slow), [each.result() for each in slow])
+    expect("all nodes saw the drain", all("backend drains itself" in Path(f"lb-{node}.log").read_text() for node in NODES))
+    with load("its replacement"):
+        shell("rm app3.draining && deploy", HOST="app3", RELEASE="v3")
+        wait_until(lambda: request("127.0.0.1") == (200, "app3 v3"))
 
 
 def only_backend(site, commands):
@@ -203,8 +221,10 @@ def blue_green(commands):
 
 def canary(site, command):
     write_site(site)
-    with load("a canary") as responses:
+    with load("a canary"):
         shell(command)
+    with ThreadPoolExecutor(8) as clients:
+        responses = list(clients.map(request, ["127.0.0.1"] * 400))
     count = responses.count((200, "app3 v3"))
     expect("the canary gets a small share", 0 < count < len(responses) / 10, count)
 
@@ -220,6 +240,7 @@ def maintenance(site, begin, end):
 RECIPES = {
     "One server at a time": rolling,
     "Ansible": ansible,
+    "A server that stops itself": shutdown,
     "The only backend": only_backend,
     "Autoscaling signals": autoscaling,
     "Blue-green": blue_green,
