@@ -33,6 +33,7 @@ struct ResponseURLRewriteTests {
     ) -> String {
         var passage = ResponseURLRewrite.RequestContext()
         passage.changes = changes
+        passage.backendPort = 9000
         passage.requestedHost = Array("shop.example:8080".utf8)
         passage.clientUsesTLS = isSecure
         passage.backendUsesTLS = isBackendSecure
@@ -66,7 +67,26 @@ struct ResponseURLRewriteTests {
     func paths() {
         #expect(header("Location: http://app.internal:81/x", .hosts, backend: nil) == "Location: /x")
         let whole = UpstreamRequestChanges(headers: nil, host: "a", path: PathRewrite(whole: "/index"))
-        #expect(header("Location: http://a/x", by: ResponseURLRewrite(.all), whole) == "Location: http://a/x")
+        #expect(header("Location: http://a/x", by: ResponseURLRewrite(.all), whole) == "Location: /x")
+    }
+
+    @Test(
+        "the internal host is removed where the path cannot be mapped back",
+        arguments: [ResponseURLRewrite.Scope.hosts, .all],
+        [
+            ("http://app/x?y", "/x?y"), ("http://app", "/"), ("//app/x", "/x"), ("http://app:9000/x", "/x"),
+            ("http://app//other/", "/.//other/"), ("https://app/x", "https://shop.example/x"),
+            ("http://app:9001/x", nil), ("http://other:9000/x", nil), ("http://shop.example:8080/x", nil), ("/x", nil),
+        ]
+    )
+    func unmappedPaths(scope: ResponseURLRewrite.Scope, url: (sent: String, expected: String?)) {
+        let rewrite = ResponseURLRewrite(scope, clientPathPrefix: "/shop")
+        for path in [nil, PathRewrite(whole: "/index"), PathRewrite(replacementPrefix: "/v1", replacing: "/shop")] {
+            let changes = UpstreamRequestChanges(headers: nil, host: "app", path: path)
+            for start in ["Location: ", "Content-Location: ", "Refresh: 0; url="] {
+                #expect(header(start + url.sent, by: rewrite, changes) == start + (url.expected ?? url.sent))
+            }
+        }
     }
 
     @Test("a path that looks like a host does not become one", arguments: ["//evil.example/", "/\\evil.example"])

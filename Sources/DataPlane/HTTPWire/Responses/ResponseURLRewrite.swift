@@ -106,9 +106,9 @@ package struct ResponseURLRewrite: Sendable {
 
     /// Rewrites a URI on the requested host to use the client's scheme and port.
     private func rewriteSchemeAndPort(_ uri: URIReference, _ context: RequestContext) -> [UInt8]? {
-        var path = uri.path.first == Octet.slash ? Array(uri.path) : [Octet.slash] + uri.path
+        var path = uri.absolutePath
         if self.scope == .all, let changes = context.changes {
-            path = self.clientPath(forBackendPath: uri.path, undoing: changes) ?? path
+            path = self.clientPath(forBackendPath: path, undoing: changes) ?? path
         }
         guard uri.isHTTPS, !context.clientUsesTLS else { return Self.relativeReference(path) }
         return Array("https://".utf8) + context.requestedHost.withUnsafeBytes { Array(Self.withoutPort($0)) } + path
@@ -120,12 +120,13 @@ package struct ResponseURLRewrite: Sendable {
         _ changes: UpstreamRequestChanges,
         _ context: RequestContext
     ) -> [UInt8]? {
-        let isBackendHost = !changes.replacementHost.isEmpty && uri.matchesHost(changes.replacementHost)
+        let isBackendHost = context.namesReplacementHost(uri)
         let isClientHost =
             uri.authority.isEmpty ? uri.path.first == Octet.slash : uri.matchesHost(context.requestedHost)
-        guard isBackendHost || (self.scope == .all && isClientHost),
-            let path = self.clientPath(forBackendPath: uri.path, undoing: changes)
-        else {
+        guard isBackendHost || (self.scope == .all && isClientHost) else { return nil }
+        // The internal host is removed even if the path cannot be mapped back, since another route may serve that path.
+        let unmapped: [UInt8]? = isClientHost ? nil : uri.absolutePath
+        guard let path = self.clientPath(forBackendPath: uri.absolutePath, undoing: changes) ?? unmapped else {
             return nil
         }
         guard isBackendHost else {
@@ -145,10 +146,7 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     /// Maps a backend path and query to the client's; nil if the path is not reachable through this route.
-    private func clientPath(forBackendPath path: UnsafeRawBufferPointer, undoing changes: UpstreamRequestChanges)
-        -> [UInt8]?
-    {
-        let whole = path.first == Octet.slash ? Array(path) : [Octet.slash] + path
+    private func clientPath(forBackendPath whole: [UInt8], undoing changes: UpstreamRequestChanges) -> [UInt8]? {
         guard let change = changes.pathRewrite else { return whole }
         guard let own = change.replacementPrefix else { return nil }
         // Avoid adding the client's path prefix twice: the backend may already have added it from X-Forwarded-Prefix.
@@ -218,7 +216,7 @@ package struct ResponseURLRewrite: Sendable {
     private func rewriteCookiePath(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         if let replaced = Self.replacePrefix(of: value, using: self.cookiePathReplacements) { return replaced }
         guard self.scope == .all, let changes = context.changes, value.first == Octet.slash,
-            var path = self.clientPath(forBackendPath: value, undoing: changes)
+            var path = self.clientPath(forBackendPath: Array(value), undoing: changes)
         else { return nil }
         // If the route strips a prefix such as `/shop`, map the cookie path `/` to `/shop`. With `/shop/`, browsers
         // would not send the cookie for `/shop` itself.
@@ -259,19 +257,20 @@ package struct ResponseURLRewrite: Sendable {
 }
 
 extension ResponseURLRewrite.RequestContext {
+    /// Whether a URI has the Host that the route sent to the backend, to which the backend may have added its port.
+    fileprivate func namesReplacementHost(_ uri: URIReference) -> Bool {
+        guard let host = self.changes?.replacementHost else { return false }
+        if uri.matchesHost(host) { return true }
+        guard let port = self.backendPort, uri.port == port else { return false }
+        return uri.hasName(of: host) && !uri.hasName(of: self.requestedHost)
+    }
+
     /// Whether a URI combines the requested host with a scheme or port that is only valid for the backend.
     ///
     /// This happens when a backend is unaware of TLS termination or writes its own port. Any other port may belong to a
     /// different service on the same host.
     fileprivate func hasBackendSchemeOrPort(_ uri: URIReference) -> Bool {
-        guard !uri.authority.isEmpty, !self.requestedHost.isEmpty, let port = uri.port,
-            self.requestedHost.withUnsafeBytes({ host in
-                ASCII.equalsIgnoringCase(
-                    ResponseURLRewrite.withoutPort(host),
-                    ResponseURLRewrite.withoutPort(uri.authority)
-                )
-            })
-        else { return false }
+        guard let port = uri.port, uri.hasName(of: self.requestedHost) else { return false }
         let own = self.listenerPort ?? (self.clientUsesTLS ? 443 : 80)
         if uri.isHTTPS == self.clientUsesTLS {
             return port != own && (port == self.backendPort || (self.clientUsesTLS && port == 80))
@@ -307,6 +306,18 @@ struct URIReference {
         let host = ResponseURLRewrite.withoutPort(self.authority)
         guard host.count < self.authority.count else { return self.isHTTPS ? 443 : 80 }
         return Int(String(decoding: self.authority[(host.count + 1)...], as: UTF8.self))
+    }
+
+    /// The path, query and fragment, with a leading slash.
+    fileprivate var absolutePath: [UInt8] {
+        self.path.first == Octet.slash ? Array(self.path) : [Octet.slash] + self.path
+    }
+
+    /// Whether the authority equals `host`, ignoring both ports.
+    fileprivate func hasName(of host: [UInt8]) -> Bool {
+        let name: UnsafeRawBufferPointer = ResponseURLRewrite.withoutPort(self.authority)
+        return !name.isEmpty
+            && host.withUnsafeBytes { ASCII.equalsIgnoringCase(ResponseURLRewrite.withoutPort($0), name) }
     }
 
     /// Whether the authority equals `host`, ignoring the scheme's default port.
