@@ -6,7 +6,7 @@
 # --output     the output directory; default .build-release
 #
 # package      the Debian package, for Debian 12 and 13, and one with its debugging symbols
-# image        the container image, as a file for `docker load`
+# image        the container image, as a file for `docker load`. Fails if one of its Debian packages has a pending update
 # contents     a software bill of materials for the package and for the image, with versions and licences (SPDX)
 # repository   an apt repository with the packages in DIR, in the directory `repository`, which any web server can serve.
 #              Existing packages are kept, so a release can be added to earlier ones. Needs the key, and runs by default only with the URL
@@ -18,12 +18,15 @@
 # APUS_RELEASE_KEY   the OpenPGP signing key: its name in gpg's keyring, or the output of `gpg --armor --export-secret-keys`
 # APUS_RELEASE_URL   the URL where the repository will be published, such as https://packages.example.com/apus
 # APUS               a binary to package instead of building one
+# APUS_DEBIAN_MIRROR, APUS_SECURITY_MIRROR
+#                    the sources of Debian's packages and of their security updates
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../Integration/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../Integration/lib.sh"
 
 OUTPUT=$APUS_ROOT/.build-release
 DEBIAN_MIRROR=${APUS_DEBIAN_MIRROR:-http://deb.debian.org/debian}
+SECURITY_MIRROR=${APUS_SECURITY_MIRROR:-http://deb.debian.org/debian-security}
 STEPS=(package image contents ${APUS_RELEASE_URL:+repository} checksums)
 
 usage() {
@@ -125,17 +128,19 @@ make_package() {
 # Installs the package in a temporary Debian system and builds an image from the files that Apus needs, without a container engine.
 # shellcheck disable=SC2016 # a program for the Debian's shell
 make_image() {
-    local name=apus:$APUS_VERSION architecture package
+    local name=apus:$APUS_VERSION scripts=$APUS_ROOT/Packaging/container architecture package
     architecture=$(dpkg --print-architecture)
     package=apus_${VERSION}_$architecture
     require_packages debian-archive-keyring mmdebstrap python3
     cp "$package.deb" "$WORK/apus.deb"
     as_root unshare --mount --propagation private mmdebstrap --quiet --variant=apt --format=null \
-        --customize-hook="copy-in $WORK/apus.deb $APUS_ROOT/Packaging/container/collect.sh /srv" \
+        --customize-hook="copy-in $WORK/apus.deb $scripts/collect.sh $scripts/check-updates.sh /srv" \
         --customize-hook='chroot "$1" sh /srv/collect.sh /srv/apus.deb /image' \
-        --customize-hook="tar-out /image $WORK/image.tar" bookworm - "$DEBIAN_MIRROR" >"$WORK/image.log" 2>&1 ||
-        die "the package cannot be installed: $(tail -n 5 "$WORK/image.log")"
-    "$APUS_ROOT/Packaging/container/image.py" "$WORK/image.tar" "$name" "$architecture" | gzip --no-name >"$WORK/image.tar.gz"
+        --customize-hook='chroot "$1" sh /srv/check-updates.sh' \
+        --customize-hook="tar-out /image $WORK/image.tar" bookworm - "$DEBIAN_MIRROR" "deb $DEBIAN_MIRROR bookworm-updates main" \
+        "deb $SECURITY_MIRROR bookworm-security main" >"$WORK/image.log" 2>&1 ||
+        die "the image cannot be built: $(tail -n 10 "$WORK/image.log")"
+    "$scripts/image.py" "$WORK/image.tar" "$name" "$architecture" | gzip --no-name >"$WORK/image.tar.gz"
     mv "$WORK/image.tar.gz" "$package.image.tar.gz"
 }
 

@@ -2,12 +2,14 @@
 # Installs the package and copies what the program needs at run time into a folder: collect.sh PACKAGE FOLDER
 set -eu
 
-install_package() {
-    DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends "$1" ca-certificates
-}
-
+export DEBIAN_FRONTEND=noninteractive
 # An image may have everything already, and may not reach a mirror.
-install_package "$1" || { apt-get update && install_package "$1"; }
+if apt-get update --error-on=any; then
+    apt-get dist-upgrade --yes --no-install-recommends
+else
+    echo "warning: the package lists cannot be updated, so the image may lack security updates" >&2
+fi
+apt-get install --yes --no-install-recommends "$1" ca-certificates
 
 image=$2
 mkdir -p "$image/etc/ssl/certs" "$image/etc/apus" "$image/tmp" /srv/empty
