@@ -239,10 +239,34 @@ is_at_least() {
     is_installed "$1" && dpkg --compare-versions "$(dpkg-query --show --showformat='${Version}' "$1")" ge "$2"
 }
 
+# Makes bookworm-backports available to apt. Debian moves backports to its archive when a release's regular support ends.
+add_backports() {
+    local source list=/etc/apt/sources.list.d/apus-backports.list
+    local sources=("${APUS_DEBIAN_MIRROR:-http://deb.debian.org/debian}")
+    # The archive keeps the last Release file, which expires.
+    sources+=("[check-valid-until=no] ${APUS_DEBIAN_ARCHIVE:-http://archive.debian.org/debian}")
+    as_root rm -f "$list"
+    if [[ $(apt-get indextargets --no-release-info) == *bookworm-backports* ]]; then
+        # Keep the system's own source while it works.
+        if as_root apt-get update --quiet --error-on=any >&2; then return; else exit_if_interrupted "$?"; fi
+        sources=("${sources[1]}")
+    fi
+    for source in "${sources[@]}"; do
+        log "adding bookworm-backports from ${source##* } to $list"
+        echo "deb $source bookworm-backports main" | as_root tee "$list" >/dev/null
+        as_root chmod 644 "$list"
+        as_root apt-get update --quiet --error-on=any --no-list-cleanup --option Dir::Etc::SourceList="$list" \
+            --option Dir::Etc::SourceParts=- >&2 && return
+        exit_if_interrupted "$?"
+    done
+    # A broken source would make every later update fail.
+    as_root rm -f "$list"
+}
+
 # Debian 12 has recent enough QUIC libraries only in its backports, from which apt takes nothing but the named packages. Other systems may
 # have none, so call this function before installing anything else.
 require_quic_packages() {
-    local entry packages=() list=/etc/apt/sources.list.d/apus-backports.list
+    local entry packages=()
     for entry in "${APUS_QUIC_LIBRARIES[@]}"; do
         if is_at_least "${entry%%:*}" "${entry##*:}"; then continue; fi
         is_debian_12 || check_candidate "${entry%%:*}" "${entry##*:}"
@@ -250,11 +274,7 @@ require_quic_packages() {
     done
     if ((${#packages[@]} == 0)); then return; fi
     if is_debian_12; then
-        if [[ $(apt-get indextargets --no-release-info) != *bookworm-backports* ]]; then
-            log "adding bookworm-backports to $list"
-            echo "deb ${APUS_DEBIAN_MIRROR:-http://deb.debian.org/debian} bookworm-backports main" | as_root tee "$list" >/dev/null
-            as_root chmod 644 "$list"
-        fi
+        exclusively add_backports
         packages=("${packages[@]/%//bookworm-backports}")
     fi
     exclusively install_packages "${packages[@]}"
