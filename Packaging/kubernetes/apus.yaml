@@ -86,6 +86,8 @@ spec:
       containers:
         - name: apus
           image: apus:latest
+          # The default for the tag latest is Always, which ignores a locally loaded image.
+          imagePullPolicy: IfNotPresent
           ports:
             - {name: http, containerPort: 8080}
             - {name: health, containerPort: 9902}
