@@ -1,4 +1,4 @@
-# Runs the groups of Integration/check-long.sh and the README's Docker commands every week.
+# Runs the groups of Integration/check-long.sh, the tests on both architectures and the README's Docker commands every week.
 name: long
 on:
   schedule:
@@ -37,6 +37,17 @@ jobs:
         with: {repository: kubernetes-sigs/gateway-api, ref: v1.6.1, path: .build-gateway-api}
       - uses: ./.github/actions/check
         with: {command: "Integration/check-long.sh ${{ matrix.group }}"}
+  # Users compile the newest dependencies, while the cache keeps older ones.
+  newest:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/check
+        with: {command: .ci/run tests release-demo http-versions package, cache: "false"}
   docker:
     runs-on: ubuntu-24.04
     steps:

@@ -4,17 +4,22 @@ inputs:
   command:
     description: The command and its arguments.
     required: true
+  cache:
+    description: With "false", the command resolves and compiles the newest versions that Package.swift allows.
+    default: "true"
 runs:
   using: composite
   steps:
     - uses: mamba-org/setup-micromamba@v2
       with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
     # The hashed files name the dependencies, the compiler and its options. The first job that passes with a build saves it.
-    - uses: actions/cache@v4
+    - if: inputs.cache == 'true'
+      uses: actions/cache@v4
       with:
         path: .build-debug
         key: debug-${{ runner.arch }}-${{ hashFiles('Package.swift', 'Integration/lib.sh', '.github/actions/check/action.yaml') }}
-    - uses: actions/cache@v4
+    - if: inputs.cache == 'true'
+      uses: actions/cache@v4
       with:
         path: .build
         key: release-${{ runner.arch }}-${{ hashFiles('Package.swift', 'Integration/lib.sh', '.github/actions/check/action.yaml') }}
