@@ -18,8 +18,10 @@ APUS_LIBRARIES=(
 # These are linked statically.
 APUS_QUIC_LIBRARIES=(libngtcp2-dev:libngtcp2:1.11 libngtcp2-crypto-gnutls-dev:libngtcp2_crypto_gnutls:1.11 libnghttp3-dev:libnghttp3:1.8)
 # The Debian packages of the programs that the tests use as clients and servers.
+APUS_TEST_PACKAGES=(curl nghttp2-client nginx openssl python3)
+# The packages that most integration checks need.
 # shellcheck disable=SC2034 # used by the scripts that source this file
-APUS_PEER_PACKAGES=(curl haproxy iproute2 jq nghttp2-client nginx openssl procps python3 util-linux wrk)
+APUS_PEER_PACKAGES=("${APUS_TEST_PACKAGES[@]}" haproxy iproute2 jq procps util-linux wrk)
 # shellcheck disable=SC2034
 APUS_AIOQUIC=aioquic==1.9.3
 # The Python packages that support/signed_site.py needs.

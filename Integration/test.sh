@@ -11,7 +11,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 prepare_debug_build
-if [[ -z ${APUS_ONLY:-} ]]; then require_packages "${APUS_PEER_PACKAGES[@]}"; fi
+if [[ -z ${APUS_ONLY:-} ]]; then require_packages "${APUS_TEST_PACKAGES[@]}"; fi
 if [[ -n ${APUS_LONG_SECONDS:-} ]]; then
     if (($# == 0)); then set -- --filter '[Ff]uzz'; fi
     set -- "$@" --experimental-maximum-parallelization-width 1000
