@@ -29,14 +29,16 @@ package struct PassiveEjection: Sendable, Equatable {
 
     /// The type of failure that caused an ejection.
     package enum Cause: Sendable, Equatable {
-        /// Connections were refused or broke, as during a restart.
-        ///
-        /// A passing health check proves recovery.
+        /// Connections were refused, which loses no request because it is retried at once.
+        case refusedConnections
+        /// Connections broke, or the host was unreachable.
         case connections
-        /// Failures other than connection errors, such as an error status or a timeout.
-        ///
-        /// A passing health check does not prove that the backend has recovered from them.
+        case statuses
+        /// Timeouts, invalid responses and all other failures.
         case responses
+
+        /// Whether a passing health check proves recovery, as after a restart.
+        var endsWithCheck: Bool { self == .refusedConnections || self == .connections }
     }
 
     /// The result of reaching the failure threshold.
@@ -52,7 +54,11 @@ package struct PassiveEjection: Sendable, Equatable {
     /// When the ejection ends; nil while the backend is in use.
     package private(set) var ejectedUntil: Duration?
     /// When the latest ejection began.
-    package private(set) var ejectedAt: Duration = .zero
+    private(set) var ejectedAt: Duration = .zero
+    /// The cause of the latest ejection.
+    private(set) var cause: Cause = .responses
+    /// When an ejection was first put off since the last success.
+    package var deferredAt: Duration?
     /// The backend's ejection count, which determines how long its next ejection lasts.
     private var ejectionCount = 0
     /// The start of the current period without ejections.
@@ -92,12 +98,12 @@ package struct PassiveEjection: Sendable, Equatable {
         if duration == limits.maxDuration {
             ejectionCount = Int((limits.maxDuration / limits.baseDuration).rounded(.up))
         }
-        (ejectedAt, ejectedUntil) = (now, now + duration)
+        (ejectedAt, ejectedUntil, self.cause) = (now, now + duration, cause)
         // Do not let a passing health check end this ejection early if one ended an earlier ejection and no request has
         // succeeded since. The check evidently misses this failure.
         let isHealthCheckReliable =
             lastEndedByHealthCheckAt.map { back in lastSuccessAt.map { $0 > back } ?? false } ?? true
-        endsWhenHealthCheckPasses = cause == .connections && isHealthCheckReliable
+        endsWhenHealthCheckPasses = cause.endsWithCheck && isHealthCheckReliable
         return .ejected(until: now + duration)
     }
 

@@ -31,9 +31,11 @@ package enum BackendFailure: Hashable, Sendable {
 
     /// The ejection cause that this failure counts toward.
     var ejectionCause: PassiveEjection.Cause {
-        guard case .connection(let reason) = self else { return .responses }
-        return switch reason {
-        case .connectionRefused, .backendUnreachable, .connectionTerminated, .responseIncomplete: .connections
+        switch self {
+        case .connection(.connectionRefused): .refusedConnections
+        case .connection(.backendUnreachable), .connection(.connectionTerminated), .connection(.responseIncomplete):
+            .connections
+        case .status: .statuses
         default: .responses
         }
     }

@@ -30,7 +30,7 @@ package struct BackendObservation: Sendable {
             if let time { self.outcomes.times.record(nanoseconds: time) }
         } else {
             self.outcomes.inconclusive &+= 1
-            if status == 429 { self.outcomes.shed &+= 1 }
+            if status == 429 { self.outcomes.throttled &+= 1 }
         }
     }
 
@@ -43,7 +43,6 @@ package struct BackendObservation: Sendable {
 
     package mutating func record(_ failure: BackendFailure, waited: UInt64?, isAimed: Bool) {
         (self.failureStreak, self.lastFailure) = (self.failureStreak + 1, failure)
-        if failure == .status(503), !isAimed { self.outcomes.unavailable += 1 }
         switch failure {
         case .status, .grpcStatus, .invalid: if !isAimed { self.outcomes.errors += 1 }
         // Such a request is retried, and a reduced weight would outlast the restart that caused it.
@@ -56,7 +55,18 @@ package struct BackendObservation: Sendable {
     ///
     /// This extends no failure streak, since clients also give up on healthy backends, such as during long polls.
     package mutating func recordAbandonment(queued: UInt64, waited: UInt64, isAimed: Bool) {
-        if waited >= queued { self.recordLoss(waited: waited, isAimed: isAimed) } else { self.outcomes.shed += 1 }
+        if waited >= queued {
+            self.recordLoss(waited: waited, isAimed: isAimed)
+        } else {
+            self.outcomes.queueLosses += 1
+        }
+    }
+
+    /// Records that another backend served the hedge of an attempt that had `waited` for a response.
+    package mutating func recordOvertaken(waited: UInt64) {
+        (self.failureStreak, self.lastFailure) = (self.failureStreak + 1, .timeout)
+        self.outcomes.overtaken += 1
+        self.outcomes.waits.record(nanoseconds: waited)
     }
 
     private mutating func recordLoss(waited: UInt64?, isAimed: Bool) {

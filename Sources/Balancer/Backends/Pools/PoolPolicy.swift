@@ -1,5 +1,6 @@
 import ApusConfiguration
 package import Balancing
+package import Health
 
 /// The rules by which a pool chooses backends, resolved once from its configuration.
 ///
@@ -17,8 +18,8 @@ package struct PoolPolicy: Sendable, Equatable {
 
     package let eligibility: Eligibility
     package let algorithm: BalancingAlgorithm
-    /// Whether consecutive failures may eject a backend.
-    package let ejects: Bool
+    /// How ejections adapt to the load, or nil if failures eject no backend.
+    package let ejectionMode: EjectionRule.Mode?
     /// Whether a backend that fails more than the others gets less traffic.
     package let weighsFailures: Bool
     /// Whether a backend that responds more slowly than the others gets less traffic.
@@ -39,6 +40,9 @@ package struct PoolPolicy: Sendable, Equatable {
     /// Whether a sticky session waits for its backend while that is full.
     package let sessionsWait: Bool
 
+    /// Whether consecutive failures may eject a backend.
+    package var ejects: Bool { self.ejectionMode != nil }
+
     init(_ pool: Pool) {
         self.eligibility = pool.singleActive != nil ? .singleActive : pool.isStrict ? .strict : .lenient
         (self.isSticky, self.sessionsWait) = (pool.stickySessions != nil, pool.stickySessions?.onFull == .wait)
@@ -58,9 +62,14 @@ package struct PoolPolicy: Sendable, Equatable {
         case .maglev: (self.algorithm, self.weighsTimes) = (.maglev, false)
         }
         let isHashBased: Bool = self.algorithm.isHashBased
-        self.ejects = !trustsOnlyChecks && (pool.passiveHealth?.maxEjectedPercent ?? 0) > 0
         // Weighing times alone would favor a backend that fails fast.
         self.weighsFailures = self.weighsTimes || !isHashBased && !trustsOnlyChecks && pool.passiveHealth != nil
+        if let health = pool.passiveHealth, health.maxEjectedPercent > 0, !trustsOnlyChecks {
+            let hasAffinity: Bool = isHashBased || self.isSticky
+            self.ejectionMode = health.hasExplicitTimes ? .fixed : hasAffinity ? .affine : .weighted
+        } else {
+            self.ejectionMode = nil
+        }
         self.usesZones = !isHashBased
         // A request that has none of the listed hash keys goes to the least loaded backend.
         self.usesPeerCounts =

@@ -18,7 +18,7 @@ package final class PoolSnapshot: Sendable {
     /// Whether each backend may receive new requests.
     package let isUsableByBackend: [Bool]
     /// Whether each backend is usable and has a nonzero weight.
-    let acceptsNewTrafficByBackend: [Bool]
+    package let acceptsNewTrafficByBackend: [Bool]
     /// Whether each backend fails its health checks.
     ///
     /// Draining and ejection do not count as down.

@@ -5,40 +5,27 @@ import Gossip
 import Health
 import Logging
 
-/// Passive health checks, which eject a backend after consecutive failures.
+/// Passive health checks, which carry out the decisions of the pool's ``EjectionRule``.
 extension PoolSupervisor {
-    /// How long an ejection lasts even though requests are queued for the other backends, if weights cannot replace it.
-    private static let minEjectionWhileQueueing: Duration = .seconds(2)
-    /// How long a backend of a busy pool must respond with errors before it is ejected, if weights cannot replace that.
-    private static let gracePeriod: Duration = .seconds(5)
-
-    /// Whether ejections adapt to the pool's load, because the configuration sets no times for them.
-    var hasDefaultEjections: Bool { self.sharedPool.configuration.passiveHealth?.hasExplicitTimes == false }
-
-    /// Whether a reduced weight keeps requests from a backend, which it does not for hash keys and sticky sessions.
-    private var weightsSuffice: Bool { self.policy.weighsFailures && !self.policy.isSticky }
-
-    private func needsAllBackends(under conditions: PoolWeigher.Conditions) -> Bool {
-        self.weigher?.isOverloaded == true || conditions.isQueueing && self.weightsSuffice
-    }
-
     /// Handles a backend that has reached the threshold of consecutive failures.
     package func failureThresholdReached(backend backendState: SharedBackendState, lastFailure: BackendFailure) {
         guard let backend = self.backendList.index(of: backendState) else { return }
         // Trigger an active check to see whether the backend fails for all requests.
         _ = self.updateHealthState(ofBackend: backend) { $0.recordFailureThresholdReached(now: $1) }
-        guard let limits = self.ejectionLimits else { return }
-        if self.hasDefaultEjections, self.needsAllBackends(under: self.weigherConditions) { return }
+        guard let rule = self.ejectionRule else { return }
         let now = self.now()
-        if case .status = lastFailure, self.defersEjection(ofBackend: backend, now: now) { return }
-        let ejected = self.backends.count(where: \.isEjected)
-        let isAllowed = ejected < limits.maxEjected(of: self.backends.count)
+        var load: EjectionRule.Load = self.ejectionLoad(under: self.weigherConditions)
+        for index in self.backends.indices {
+            load.inFlight +=
+                self.selectionTable.inFlightCount(ofBackend: index) + self.remoteInFlightCount(ofBackend: index)
+        }
         var ejection = self.backends[backend].ejection ?? PassiveEjection()
-        let outcome = ejection.handleFailureThreshold(
-            limits,
-            mayEject: isAllowed,
-            cause: lastFailure.ejectionCause,
+        let outcome: PassiveEjection.Outcome? = rule.eject(
+            &ejection,
+            for: lastFailure.ejectionCause,
             lastSuccessAt: self.backends[backend].healthState?.lastRequestSuccessAt,
+            pool: (size: self.backends.count, ejected: self.backends.count(where: \.isEjected)),
+            under: load,
             now: now
         )
         self.backends[backend].ejection = ejection
@@ -62,37 +49,33 @@ extension PoolSupervisor {
                 ["reason": "\(lastFailure.message)", "remedy": "repair the backends, or raise max_ejected_percent"],
                 level: .warning
             )
-        case .alreadyEjected:
+        case .alreadyEjected, nil:
             break
         }
     }
 
-    /// Whether to wait out a brief fault, because an ejection moves all sessions and hash keys, which may overload the others.
-    private func defersEjection(ofBackend index: Int, now: Duration) -> Bool {
-        guard self.hasDefaultEjections, !self.weightsSuffice else { return false }
-        if let since = self.backends[index].ejectionDeferredAt { return now - since < Self.gracePeriod }
-        let othersInFlight: Int = self.backends.indices.reduce(0) {
-            $1 == index
-                ? $0 : $0 + self.selectionTable.inFlightCount(ofBackend: $1) + self.remoteInFlightCount(ofBackend: $1)
-        }
-        guard othersInFlight > 1 else { return false }
-        self.backends[index].ejectionDeferredAt = now
-        return true
+    /// The pool's rule, or nil where no backend may be ejected.
+    private var ejectionRule: EjectionRule? {
+        guard self.backendList.canEjectBackends, let mode = self.policy.ejectionMode,
+            let health = self.sharedPool.configuration.passiveHealth
+        else { return nil }
+        return EjectionRule(
+            mode,
+            limits: PassiveEjection.Limits(
+                baseDuration: health.baseEjectionTime,
+                maxDuration: health.maxEjectionTime,
+                maxEjectedPercent: health.maxEjectedPercent
+            )
+        )
     }
 
-    /// The limits on ejections; nil where no backend may be ejected.
-    private var ejectionLimits: PassiveEjection.Limits? {
-        guard self.backendList.canEjectBackends, let health = self.sharedPool.configuration.passiveHealth else {
-            return nil
-        }
-        // In a busy pool, another try costs a tiny fraction of the requests.
-        let isRetryCheap: Bool =
-            self.weigher?.isBusy == true && self.weightsSuffice
-        return PassiveEjection.Limits(
-            baseDuration: health.baseEjectionTime,
-            maxDuration: self.hasDefaultEjections && isRetryCheap ? health.baseEjectionTime : health.maxEjectionTime,
-            maxEjectedPercent: health.maxEjectedPercent
-        )
+    private func ejectionLoad(under conditions: PoolWeigher.Conditions) -> EjectionRule.Load {
+        var load: EjectionRule.Load = EjectionRule.Load()
+        load.isStrained = self.weigher?.needsBackend(withFailureRate: 0) == true
+        load.isOverloaded = self.weigher?.needsBackend(withFailureRate: 1) == true
+        load.isQueueing = conditions.isQueueing
+        load.isBusy = self.weigher?.isBusy == true
+        return load
     }
 
     /// Ends expired ejections and returns whether there were any.
@@ -107,17 +90,12 @@ extension PoolSupervisor {
     }
 
     /// Ends default ejections if the other backends cannot absorb the traffic, and returns whether there were any.
-    ///
-    /// The backends keep their reduced weights, so they take only the excess.
     func endEjectionsIfOverloaded(under conditions: PoolWeigher.Conditions, now: Duration) -> Bool {
-        let isOverloaded: Bool = self.needsAllBackends(under: conditions)
-        guard conditions.hasEjections, self.hasDefaultEjections, isOverloaded || conditions.isQueueing else {
-            return false
-        }
+        guard conditions.hasEjections, let rule = self.ejectionRule else { return false }
+        let load: EjectionRule.Load = self.ejectionLoad(under: conditions)
         var isChanged: Bool = false
         for index in self.backends.indices {
-            guard let since = self.backends[index].ejection?.ejectedAt,
-                isOverloaded || now - since >= Self.minEjectionWhileQueueing,
+            guard let ejection = self.backends[index].ejection, rule.endsEarly(ejection, under: load, now: now),
                 self.backends[index].ejection?.endEjection(now: now) == true
             else { continue }
             self.ejectionEnded(forBackend: index, ["reason": "the other backends are overloaded"])

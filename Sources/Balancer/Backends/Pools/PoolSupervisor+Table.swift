@@ -67,8 +67,7 @@ extension PoolSupervisor {
             self.backends.indices.map { index in
                 self.backends[index].selectionTableEntry(
                     slowStartFactor: self.slowStartFactor(ofBackend: index, now: now),
-                    zone: self.zoneMap?.zones[self.backends[index].zoneName],
-                    retriesOnEjected: self.hasDefaultEjections
+                    zone: self.zoneMap?.zones[self.backends[index].zoneName]
                 )
             }
         )

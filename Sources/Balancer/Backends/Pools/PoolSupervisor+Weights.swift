@@ -23,7 +23,7 @@ extension PoolSupervisor {
         self.queueOverload.addServed(observation.served)
         if observation.served > 0 {
             self.backends[index].recentFailures = nil
-            self.backends[index].ejectionDeferredAt = nil
+            self.backends[index].ejection?.deferredAt = nil
         }
         if observation.failureStreak > 0, let last = observation.lastFailure {
             let earlier: Int = self.backends[index].recentFailures?.count ?? 0

@@ -31,8 +31,6 @@ package struct SupervisedBackend: Sendable {
     var completedCountWhenUnused: Int
     /// The failures since the last success, of any kind and whether or not they can eject the backend.
     @Boxed var recentFailures: (count: Int, last: BackendFailure)?
-    /// When an ejection was first put off since the last success.
-    @Boxed var ejectionDeferredAt: Duration?
 
     // MARK: As of the current snapshot
 
@@ -244,7 +242,7 @@ extension SupervisedBackend {
     }
 
     /// Returns the backend's entry for the load balancing table.
-    func selectionTableEntry(slowStartFactor: Double, zone: ZoneMap.Zone?, retriesOnEjected: Bool)
+    func selectionTableEntry(slowStartFactor: Double, zone: ZoneMap.Zone?)
         -> BackendSelectionTable.Backend
     {
         var choice = BackendSelectionTable.Backend(
@@ -260,7 +258,7 @@ extension SupervisedBackend {
         choice.servesStickySessions = self.keepsStickySessions
         choice.backupTier = self.configuration.backupLevel
         choice.takesLastRetries =
-            retriesOnEjected && self.state == .ejected && !self.isUsable && !self.isRechecking && !self.isUnresolved
+            self.state == .ejected && !self.isUsable && !self.isRechecking && !self.isUnresolved
         return choice
     }
 

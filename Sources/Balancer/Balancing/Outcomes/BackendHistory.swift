@@ -6,7 +6,7 @@ struct BackendHistory: Sendable {
     private static let maxTimes: Double = 10
     /// The time constants of `settledInFlight` and `concurrency`, in seconds.
     private static let (inFlightMemory, concurrencyMemory): (Double, Double) = (60, 3)
-    /// The range of the seconds between the trials of a failing backend, which grow with the length of its fault.
+    /// The range of the seconds between the trials of a demoted backend, which grow with the length of its fault.
     private static let trialInterval: ClosedRange<Double> = 1...4
 
     /// The outcomes since the last update, on all nodes and on this one.
@@ -29,10 +29,11 @@ struct BackendHistory: Sendable {
     /// The recent growth of this node's in-flight requests, whose outcomes the failure rates still lack.
     private(set) var unfinished: Double = 0
     private var settledInFlight: Double = 0
-    private var (secondsUnused, secondsFailing): (Double, Double) = (0, 0)
+    private var (secondsUnused, secondsDemoted): (Double, Double) = (0, 0)
 
     var failureFactor: Double { max(BackendRating.minFactor, errors.factor * losses.factor) }
     var relativeSuccess: Double { (errors.relativeSuccess ?? 1) * (losses.relativeSuccess ?? 1) }
+    var risk: Double { 1 - (1 - errors.risk) * (1 - losses.risk) }
     var isFailing: Bool { errors.isFailing || losses.isFailing }
     var hasSuccesses: Bool { errors.rate.successes > 0.1 }
 
@@ -49,8 +50,10 @@ struct BackendHistory: Sendable {
     /// That includes one that began to lose some requests only under this traffic.
     var showsStrain: Bool { isHealthy || hasTakenMovedTraffic && errors.factor == 1 && !isFailing && !isUnproductive }
 
-    var isTrialDue: Bool {
-        secondsUnused >= min(Self.trialInterval.upperBound, max(Self.trialInterval.lowerBound, secondsFailing / 3))
+    /// Whether a request should test the backend; only queued requests keep the interval from growing without bound.
+    func isTrialDue(isQueueing: Bool) -> Bool {
+        secondsUnused >= max(Self.trialInterval.lowerBound, secondsDemoted / 3)
+            || isQueueing && secondsUnused >= Self.trialInterval.upperBound
     }
 
     /// Applies the pending outcomes.
@@ -68,10 +71,13 @@ struct BackendHistory: Sendable {
     ) {
         let local: BackendOutcomes = pendingLocal
         errors.add(FailureRate(failures: pending.errors, successes: pending.successes), keeping: kept.all)
-        losses.add(FailureRate(failures: local.losses, successes: local.successes), keeping: kept.local)
+        losses.add(
+            FailureRate(failures: local.losses + local.overtaken, successes: local.successes),
+            keeping: kept.local
+        )
         inconclusive.add(FailureRate(failures: local.inconclusive, successes: local.successes), keeping: kept.local)
         secondsUnused = pending.count > 0 || inFlight > 0 ? 0 : secondsUnused + seconds
-        secondsFailing = isFailing ? secondsFailing + seconds : 0
+        secondsDemoted = failureFactor < 1 ? secondsDemoted + seconds : 0
         unfinished = max(0, Double(inFlight) - settledInFlight)
         settledInFlight += (Double(inFlight) - settledInFlight) * min(1, seconds / Self.inFlightMemory)
 

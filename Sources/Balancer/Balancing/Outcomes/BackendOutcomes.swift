@@ -5,14 +5,16 @@ package struct BackendOutcomes: Sendable, Equatable {
     package var successes: Int
     /// Failures that the backend itself reported.
     package var errors: Int
-    /// The errors that had status 503.
-    package var unavailable: Int = 0
     /// Requests that got no response.
     package var losses: Int = 0
     /// Requests that prove neither health nor failure, such as those that got 404.
     package var inconclusive: Int = 0
-    /// Requests that failed for lack of capacity, which is not held against the backend.
-    package var shed: Int = 0
+    /// The inconclusive requests that got 429.
+    package var throttled: Int = 0
+    /// Requests whose clients left after waiting mostly in the pool's queue, which is not held against the backend.
+    package var queueLosses: Int = 0
+    /// First attempts that lost to their hedges, which count against the backend although no request was lost.
+    package var overtaken: Int = 0
     /// The times to the first byte of successful HTTP responses.
     package var times: ResponseTimes = ResponseTimes()
     /// How long requests waited without getting a response.
@@ -24,15 +26,16 @@ package struct BackendOutcomes: Sendable, Equatable {
         (self.successes, self.errors) = (successes, errors)
     }
 
-    package var count: Int { successes + errors + losses + inconclusive }
+    package var count: Int { successes + errors + losses + inconclusive + overtaken }
 
     package mutating func add(_ other: BackendOutcomes) {
         successes += other.successes
         errors += other.errors
-        unavailable += other.unavailable
         losses += other.losses
         inconclusive += other.inconclusive
-        shed += other.shed
+        throttled += other.throttled
+        queueLosses += other.queueLosses
+        overtaken += other.overtaken
         times.add(other.times)
         waits.add(other.waits)
         unweightedTimes.add(other.unweightedTimes)

@@ -2,6 +2,16 @@ import Base
 
 /// How one backend's latest response times and failures compare with its usual ones.
 struct BackendStrain: Sendable {
+    /// The latest and the usual rate of one kind of failure.
+    struct Trend: Sendable {
+        var latest: FailureRate = FailureRate()
+        var usual: FailureRate = FailureRate()
+
+        static func + (one: Trend, other: Trend) -> Trend {
+            Trend(latest: one.latest + other.latest, usual: one.usual + other.usual)
+        }
+    }
+
     /// The number of samples, and of response times since the first sample, that a baseline needs.
     ///
     /// The first responses to arrive are the fastest, so many samples alone do not suffice.
@@ -11,9 +21,11 @@ struct BackendStrain: Sendable {
 
     /// The logarithms of the latest response times divided by the usual time.
     private(set) var slowdown: ResponseTimes = ResponseTimes()
-    private(set) var failures: FailureRate = FailureRate()
     private(set) var usualTimes: ResponseTimes = ResponseTimes()
-    private(set) var usualFailures: FailureRate = FailureRate()
+    /// The requests that got no response.
+    private(set) var losses: Trend = Trend()
+    /// The requests that got a server error or 429.
+    private(set) var statuses: Trend = Trend()
     private var secondsMeasured: Double = 0
 
     /// Adds new outcomes, which also update the baseline if they are usual or there is none yet.
@@ -24,22 +36,27 @@ struct BackendStrain: Sendable {
                 ResponseTimes(count: times.count, mean: times.mean - usualTimes.mean, variance: times.variance)
             )
         }
-        let rate: FailureRate = FailureRate(
-            failures: local.errors + local.losses + local.shed,
-            successes: local.successes
-        )
-        failures = failures + rate
+        let count: Double = Double(local.count + local.queueLosses)
+        let lost: FailureRate = FailureRate(failures: Double(local.losses + local.queueLosses), count: count)
+        let rejected: FailureRate = FailureRate(failures: Double(local.errors + local.throttled), count: count)
+        (losses.latest, statuses.latest) = (losses.latest + lost, statuses.latest + rejected)
         guard areUsual || !hasBaseline else { return }
         let kept: Double = Math.exp(-seconds / Self.memory)
         if usualTimes.count * kept > 2 * Self.minSamples { usualTimes.decay(by: kept) }
         usualTimes.add(times)
-        // A backend that responds with 503 has no capacity to spare, even if it has long done so.
-        usualFailures = usualFailures * kept + rate - FailureRate(failures: Double(local.unavailable))
+        (losses.usual, statuses.usual) = (losses.usual * kept + lost, statuses.usual * kept + rejected)
+    }
+
+    /// Adds the samples of another backend.
+    mutating func add(_ other: BackendStrain) {
+        slowdown.add(other.slowdown)
+        usualTimes.add(other.usualTimes)
+        (losses, statuses) = (losses + other.losses, statuses + other.statuses)
     }
 
     mutating func decay(times: Double, failures: Double) {
         slowdown.decay(by: times)
-        self.failures = self.failures * failures
+        (losses.latest, statuses.latest) = (losses.latest * failures, statuses.latest * failures)
     }
 
     private var hasBaseline: Bool {

@@ -31,6 +31,9 @@ struct FailureHistory: Sendable {
         )
     }
 
+    /// The chance that the backend fails a request that the others would serve, which each success in a row lowers.
+    var risk: Double { max(0, 1 - (relativeSuccess ?? 1)) * streakChance }
+
     /// The success rate from which the factor follows, or 1 if the backend is not demoted.
     var decisiveSuccessRate: Double { relativeSuccess == nil ? 1 : 1 - latest.value }
 

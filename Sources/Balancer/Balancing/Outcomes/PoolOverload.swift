@@ -2,70 +2,74 @@ import Base
 
 /// Measures whether a pool's healthy backends can absorb the traffic that was moved to them.
 ///
-/// Each measure is a *relief*: the fraction of its share that a demoted backend must keep.
+/// Each measure gives a *relief*: the fraction of its share that a demoted backend must keep.
 struct PoolOverload: Sendable {
-    /// The relief at which even the configured shares overload the healthy backends.
-    static let severe: Double = 2
     /// The ratio to the usual response time above which backends are overloaded.
     static let ratio: Double = 1.5
-    /// The microseconds that are added to the usual time, since so short a delay is better than a failed request.
-    private static let harmlessDelay: Double = 20_000
-    /// The relief for each further multiple of the usual time, and for an increase of the failure rate by 1.
-    private static let (reliefPerRatio, reliefPerFailureRate): (Double, Double) = (1.5, 8)
-    /// How much the relief may fall per second.
+    /// The microseconds of waiting that are as bad as a failed request, and those that never matter.
+    private static let (failurePrice, harmlessDelay): (Double, Double) = (1_000_000, 30_000)
+    /// The relief for each further multiple of the tolerated time, and for an increase of the failure rate by 1.
+    private static let (reliefPerRatio, reliefPerFailureRate): (Double, Double) = (2, 8)
+    /// The relief at which even the configured shares overload the healthy backends.
+    private static let severe: Double = 2
+    /// How much a relief may fall per second.
     private static let releaseRate: Double = 0.2
-    /// How much failures may raise the relief per update, since they may come from a backend that is about to be demoted.
-    private static let maxRise: Double = 0.1
-    /// The relief that counts as overload, and the seconds for which it then counts as recent.
-    private static let (minRelief, recentSeconds): (Double, Double) = (0.25, 3)
     /// The numbers of latest samples that the measures rest on.
     private static let (maxTimes, maxOutcomes): (Double, Double) = (12, 40)
     /// The seconds of full relief after which the slowness must have another cause, and becomes the baseline.
     private static let maxFullRelief: Double = 30
 
-    private(set) var byTimes: Double = 0
-    private(set) var byFailures: Double = 0
+    /// The usual response time in microseconds, and the logarithm of the recent peak's ratio to it.
+    private var (usualTime, peakSlowdown): (Double, Double) = (0, 0)
+    private var (byLosses, byStatuses): (Double, Double) = (0, 0)
     private var slowdown: ResponseTimes = ResponseTimes()
-    private var failures: FailureRate = FailureRate()
+    private var outcomeCount: Double = 0
     private var secondsAtFullRelief: Double = 0
-    private var secondsSinceOverload: Double = .infinity
 
-    var relief: Double { max(byTimes, byFailures) }
-    var isRecent: Bool { secondsSinceOverload < Self.recentSeconds }
+    /// The relief of a backend that fails no requests.
+    var strain: Double { relief(atFailureRate: 0).factor }
+
+    /// Whether the healthy backends lose so many requests that a backend may get more than its share.
+    var isSevere: Bool { byLosses >= Self.severe }
 
     /// Whether the latest outcomes belong in the baseline even while traffic is moved.
-    var isUsual: Bool { relief == 0 && slowdown.mean <= 0 || secondsAtFullRelief > Self.maxFullRelief }
+    var isUsual: Bool { strain == 0 && slowdown.mean <= 0 || secondsAtFullRelief > Self.maxFullRelief }
+
+    /// Returns the relief of a backend that fails this fraction of the requests that the others would serve.
+    func relief(atFailureRate rate: Double, countsDelay: Bool = true) -> TrafficClaim {
+        let tolerated: Double = Self.ratio * usualTime + max(Self.harmlessDelay, rate * Self.failurePrice)
+        let byTimes: Double = Self.reliefPerRatio * (usualTime * Math.exp(peakSlowdown) / tolerated - 1)
+        return max(
+            TrafficClaim(byLosses, .othersLosing),
+            TrafficClaim(countsDelay ? byTimes : 0, .othersSlow),
+            // A backend that fails most requests would only replace one error with another.
+            TrafficClaim(rate < 0.5 ? byStatuses : 0, .othersShedding)
+        )
+    }
 
     /// Returns the fractions of the latest samples that remain after some time.
     func retention(after seconds: Double) -> (times: Double, failures: Double) {
         (
             PoolWeigher.retention(of: slowdown.count, limit: Self.maxTimes, after: seconds, memory: 0.2...5),
-            PoolWeigher.retention(of: failures.count, limit: Self.maxOutcomes, after: seconds, memory: 0.5...5)
+            PoolWeigher.retention(of: outcomeCount, limit: Self.maxOutcomes, after: seconds, memory: 0.5...5)
         )
     }
 
     mutating func update(healthy: some Sequence<BackendStrain>, isTrafficMoved: Bool, after seconds: Double) {
-        var (usualTimes, usualFailures): (ResponseTimes, FailureRate) = (ResponseTimes(), FailureRate())
-        (slowdown, failures) = (ResponseTimes(), FailureRate())
-        for strain in healthy {
-            slowdown.add(strain.slowdown)
-            usualTimes.add(strain.usualTimes)
-            (failures, usualFailures) = (failures + strain.failures, usualFailures + strain.usualFailures)
+        var total: BackendStrain = BackendStrain()
+        for strain in healthy { total.add(strain) }
+        (slowdown, outcomeCount) = (total.slowdown, total.losses.latest.count)
+        let release: Double = Self.releaseRate * seconds
+        func follow(_ trend: BackendStrain.Trend, from old: Double, deviations: Double) -> Double {
+            let excess: Double = isTrafficMoved ? trend.latest.excess(over: trend.usual, deviations: deviations) : 0
+            return max(0, old - release, min(Self.severe, excess * Self.reliefPerFailureRate))
         }
-        var (newByTimes, newByFailures): (Double, Double) = (0, 0)
-        if isTrafficMoved {
-            let error: Double = (max(0.1, usualTimes.variance) / max(1e-6, slowdown.count)).squareRoot()
-            let usual: Double = Math.exp(usualTimes.mean)
-            let ratio: Double = Math.exp(slowdown.mean - error) * usual / (usual + Self.harmlessDelay)
-            newByTimes = (ratio - Self.ratio) * Self.reliefPerRatio
-            newByFailures = failures.excess(over: usualFailures, deviations: 2) * Self.reliefPerFailureRate
-        }
-        byTimes = min(Self.severe, max(0, newByTimes, byTimes - Self.releaseRate * seconds))
-        byFailures = min(
-            Self.severe,
-            max(0, min(newByFailures, byFailures + Self.maxRise), byFailures - Self.releaseRate * seconds)
-        )
-        secondsSinceOverload = relief > Self.minRelief ? 0 : secondsSinceOverload + seconds
-        secondsAtFullRelief = relief >= 1 ? secondsAtFullRelief + seconds : 0
+        byLosses = follow(total.losses, from: byLosses, deviations: 2)
+        // Weaker evidence suffices here, since a false alarm favors only backends that serve most requests.
+        byStatuses = follow(total.statuses, from: byStatuses, deviations: 1)
+        let error: Double = (max(0.1, total.usualTimes.variance) / max(1e-6, slowdown.count)).squareRoot()
+        if total.usualTimes.count > 0 { usualTime = Math.exp(total.usualTimes.mean) }
+        peakSlowdown = max(0, peakSlowdown - release / Self.reliefPerRatio, isTrafficMoved ? slowdown.mean - error : 0)
+        secondsAtFullRelief = strain >= 1 ? secondsAtFullRelief + seconds : 0
     }
 }

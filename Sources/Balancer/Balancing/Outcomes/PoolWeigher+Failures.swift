@@ -1,6 +1,6 @@
 /// Gives less traffic to backends that fail more than the others, as far as those can absorb it.
 extension PoolWeigher {
-    /// The factor of a failing backend while requests are queued and one of them should test it.
+    /// The factor of a demoted backend while the others need help and a request should test it.
     private static let trialFactor: Double = 0.5
     /// The factor of a demoted backend that has its share back, which is below 1 so that reports still name it.
     private static let relievedFactor: Float = 0.99
@@ -46,12 +46,8 @@ extension PoolWeigher {
         for (index, history) in zip(histories.indices, histories) {
             if history.failureFactor < 1 {
                 let others: Double = max(0, Double(totalWeight) / Double(max(1, backends[index].weight)) - 1)
-                histories[index].rating = rating(ofDemoted: history, others: others, under: conditions)
-                histories[index].trafficReason =
-                    overload.relief > history.failureFactor
-                    ? overload.byTimes > overload.byFailures ? .othersSlow : .othersLosing
-                    : history.isFailing ? .probing : .partlyServing
-            } else if overload.relief < maxRestrainedRelief(failsFast: true),
+                rateDemoted(index, others: others, under: conditions)
+            } else if !overload.isSevere,
                 hasDemoted[backends[index].zoneRank]
                     ? history.isUnproductive || !history.hasSuccesses : history.isUnproductive && settings.comparesLoad
             {
@@ -60,31 +56,27 @@ extension PoolWeigher {
         }
     }
 
-    /// Returns the relief from which the algorithm treats a backend like the healthy ones.
-    ///
-    /// A load-based algorithm gives a backend that fails fast more than its share, which is the last way to shed load.
-    private func maxRestrainedRelief(failsFast: Bool) -> Double {
-        failsFast && settings.comparesLoad ? PoolOverload.severe : 1
-    }
-
     /// Rates a demoted backend; `others` is the weight of the other backends as a multiple of its own.
-    private func rating(ofDemoted history: BackendHistory, others: Double, under conditions: Conditions)
-        -> BackendRating
-    {
+    private mutating func rateDemoted(_ index: Int, others: Double, under conditions: Conditions) {
+        let history: BackendHistory = histories[index]
         // Waiting for a slot is better than failing, for as long as the healthy backends lose no requests.
-        let relief: Double = history.isFailing && conditions.isNearLimits ? overload.byFailures : overload.relief
-        let trial: Double = history.isFailing && conditions.isQueueing && history.isTrialDue ? Self.trialFactor : 0
+        let relief: TrafficClaim = overload.relief(
+            atFailureRate: history.risk,
+            countsDelay: !(history.isFailing && conditions.isNearLimits)
+        )
+        let isTrialDue: Bool =
+            (conditions.isQueueing || overload.strain > 0) && history.isTrialDue(isQueueing: conditions.isQueueing)
         // The others' load rises by at most the odds of a failure, so that a small pool risks little for a small gain.
         let success: Double = FailureHistory.upperBound(ofSuccessRate: history.relativeSuccess)
-        let floor: Double = success - (1 - success) * others
-        var rating: BackendRating = BackendRating()
-        rating.failureFactor = min(
-            Self.relievedFactor,
-            BackendRating.step(max(history.failureFactor, floor, relief, trial))
+        let own: Double = max(
+            history.failureFactor,
+            success - (1 - success) * others,
+            isTrialDue ? Self.trialFactor : 0
         )
-        rating.grade =
-            relief >= maxRestrainedRelief(failsFast: history.errors.factor < 1 || history.isFailing)
-            ? .healthy : history.isFailing ? .failing : .degraded
-        return rating
+        let claim: TrafficClaim = max(relief, TrafficClaim(own, history.isFailing ? .probing : .partlyServing))
+        histories[index].trafficReason = claim.reason
+        histories[index].rating.failureFactor = min(Self.relievedFactor, BackendRating.step(claim.factor))
+        // A load-based algorithm gives a backend that fails fast more than its share, which is the last way to shed load.
+        histories[index].rating.grade = overload.isSevere ? .healthy : history.isFailing ? .failing : .degraded
     }
 }

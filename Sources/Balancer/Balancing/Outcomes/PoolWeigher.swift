@@ -58,11 +58,11 @@ package struct PoolWeigher: Sendable {
 
     /// Whether nothing can change before the next outcome.
     package var isSettled: Bool {
-        spills.isEmpty && !isOverloaded && overload.relief == 0 && histories.allSatisfy { $0.rating == BackendRating() }
+        spills.isEmpty && overload.strain == 0 && histories.allSatisfy { $0.rating == BackendRating() }
     }
 
-    /// Whether the healthy backends cannot absorb the traffic of the demoted and ejected ones.
-    package var isOverloaded: Bool { overload.isRecent }
+    /// Whether the healthy backends are so overloaded that a backend with this failure rate should relieve them.
+    package func needsBackend(withFailureRate rate: Double) -> Bool { overload.relief(atFailureRate: rate).factor > 0 }
 
     /// Whether the backends get at least about three requests a second each.
     package var isBusy: Bool { meanCount(of: \.errors) >= Self.maxOutcomes / 3 }
@@ -94,7 +94,7 @@ package struct PoolWeigher: Sendable {
     package mutating func record(_ outcomes: BackendOutcomes, ofBackend index: Int, isLocal: Bool) {
         histories[index].pending.add(outcomes)
         if isLocal { histories[index].pendingLocal.add(outcomes) }
-        if outcomes.errors + outcomes.losses > 0, settings.weighsFailures { hasFailures = true }
+        if outcomes.errors + outcomes.losses + outcomes.overtaken > 0, settings.weighsFailures { hasFailures = true }
     }
 
     /// Discards the failures of a backend that has probably restarted.

@@ -1,0 +1,63 @@
+import Testing
+
+@testable import Balancing
+
+/// The share of a sick backend after a change at the healthy ones.
+@Suite struct ReliefTests {
+    enum Change { case none, delay(milliseconds: UInt64), errors, throttling, hedges, losses(Int) }
+
+    /// Runs a pool of five for 6 s, in which the first backend fails from 2 s and the others change from 4 s.
+    private func weigher(failing percent: Int, _ change: Change) -> PoolWeigher {
+        var backends = (0..<5).map {
+            BackendSelectionTable.Backend(name: "\($0)", weight: 1, isUsable: true, load: BackendLoad())
+        }
+        var weigher = PoolWeigher(
+            .init(weighsFailures: true, weighsTimes: false, spillsToZones: false, comparesLoad: true),
+            now: .zero
+        )
+        weigher.rate(&backends)
+        for step in 1...60 {
+            let errors = step > 20 ? percent : 0
+            weigher.record(.init(successes: 100 - errors, errors: errors), ofBackend: 0, isLocal: true)
+            var (outcomes, time) = (BackendOutcomes(), UInt64(80))
+            switch step > 40 ? change : .none {
+            case .none: break
+            case .delay(let milliseconds): time += milliseconds
+            case .errors: outcomes.errors = 20
+            case .throttling: (outcomes.inconclusive, outcomes.throttled) = (8, 8)
+            case .hedges: outcomes.overtaken = 20
+            case .losses(let count): outcomes.losses = count
+            }
+            outcomes.successes = 100 - outcomes.count
+            for _ in 0..<10 { outcomes.times.record(nanoseconds: time * 1_000_000) }
+            for index in 1..<5 { weigher.record(outcomes, ofBackend: index, isLocal: true) }
+            _ = weigher.update(under: .init(), now: PoolWeigher.updateInterval * step)
+        }
+        return weigher
+    }
+
+    private static let cases: [(Int, Change, FailureEvidence.TrafficReason)] = [
+        (100, .delay(milliseconds: 900), .probing), (100, .delay(milliseconds: 1_500), .othersSlow),
+        (40, .delay(milliseconds: 300), .partlyServing), (40, .delay(milliseconds: 900), .othersSlow),
+        (100, .errors, .probing), (100, .throttling, .probing), (100, .hedges, .probing),
+        (40, .errors, .othersShedding), (40, .throttling, .othersShedding), (100, .losses(10), .othersLosing),
+    ]
+
+    @Test(arguments: cases)
+    func the_share_follows_the_price_of_its_failures(
+        percent: Int,
+        change: Change,
+        reason: FailureEvidence.TrafficReason
+    ) throws {
+        let weigher = weigher(failing: percent, change)
+        let evidence = try #require(weigher.evidence(ofBackend: 0))
+        #expect(evidence.trafficReason == reason)
+        #expect(abs(100 * evidence.failureRate - Double(percent)) < 1)
+        #expect((weigher.histories[0].rating.failureFactor < 0.1) == [.probing, .partlyServing].contains(reason))
+    }
+
+    @Test(arguments: [(Change.delay(milliseconds: 9_000), false), (.losses(10), false), (.losses(40), true)])
+    func only_many_losses_lift_the_limit_on_its_share(change: Change, isLifted: Bool) {
+        #expect((weigher(failing: 100, change).histories[0].rating.grade == .healthy) == isLifted)
+    }
+}
