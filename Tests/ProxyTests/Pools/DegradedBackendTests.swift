@@ -65,16 +65,62 @@ import Testing
     }
 
     @Test(arguments: [
-        (500, "", true), (503, ", passive_health: {window: 1ms}", true),
-        (503, ", passive_health: {window: 1ms, base_ejection: 1m}", false),
+        (500, "", 400, false), (500, "", 2_000, true), (503, ", passive_health: {window: 1ms}", 2_000, true),
+        (503, ", passive_health: {window: 1ms, base_ejection: 2m}", 2_000, false),
     ])
-    func a_failing_backend_returns_when_the_others_slow_down(status: Int, keys: String, returns: Bool) throws {
+    func a_failing_backend_returns_only_when_the_others_are_a_second_slower(
+        status: Int,
+        keys: String,
+        time: Int,
+        returns: Bool
+    ) throws {
         let harness = try ProxyHarness(keys)
         defer { harness.end() }
         _ = try share(harness) { _ in 200 }
         #expect(try share(harness) { $0 == 1 ? status : 200 } <= 3)
-        let ports = try (0..<24).map { _ in try exchange(harness, milliseconds: 400) { $0 == 1 ? status : 200 }.port }
+        let ports = try (0..<24).map { _ in try exchange(harness, milliseconds: time) { $0 == 1 ? status : 200 }.port }
         #expect((ports.suffix(9).count { $0 == 1 } >= 2) == returns, "\(ports)")
+    }
+
+    /// Sends a request that the first backend never responds to, and returns the port of its first attempt.
+    private func hedgedExchange(_ harness: ProxyHarness, path: String, status: Int) throws -> Int {
+        _ = try request(harness, path)
+        let port = try #require(harness.connector.pendingConnects.first?.port)
+        var backend = try #require(try harness.accept())
+        harness.advanceTime(.milliseconds(port == 1 ? 150 : 50), step: .milliseconds(50))
+        if port == 1 { backend = try #require(try harness.accept()) }
+        backend.send("HTTP/1.1 \(port == 1 ? status : 200) X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+        harness.settle()
+        return port
+    }
+
+    private static let hedging = ", retries: {per_try_timeout: 100ms, hedge: true, budget: 100%}"
+
+    @Test(
+        arguments: [", passive_health: {max_ejected_percent: 0}", ", algorithm: maglev, hash_key: path"],
+        [200, 404]
+    )
+    func a_backend_is_avoided_if_hedges_serve_its_requests(keys: String, status: Int) throws {
+        let harness = try ProxyHarness(Self.hedging + keys)
+        defer { harness.end() }
+        let ports = try (0..<60).map { try hedgedExchange(harness, path: "/\($0)", status: status) }
+        #expect((ports.suffix(30).count { $0 == 1 } <= 3) == (status == 200), "\(ports)")
+    }
+
+    @Test func an_ejected_backend_gets_the_last_retry_but_no_hedge() throws {
+        let harness = try ProxyHarness(Self.hedging + ", passive_health: {base_ejection: 1m, max_ejected_percent: 70}")
+        defer { harness.end() }
+        for backend in harness.supervisor().backendList.backends.prefix(2) {
+            harness.supervisor().failureThresholdReached(backend: backend, lastFailure: .status(502))
+        }
+        harness.settle()
+        _ = try request(harness)
+        _ = try #require(try harness.accept(port: 3))
+        harness.advanceTime(.milliseconds(200))
+        #expect(harness.connector.pendingConnects.isEmpty)
+        _ = try request(harness)
+        harness.refuse()
+        #expect(try #require(harness.connector.pendingConnects.first?.port) < 3)
     }
 
     @Test func a_brief_fault_moves_no_sessions_to_busy_backends() throws {
@@ -87,7 +133,7 @@ import Testing
             _ = try #require(try harness.accept())
         }
         let ports = try (0..<18).map { _ in
-            try exchange(harness, "Cookie: \(cookie)\r\n", milliseconds: 600) { $0 == first.port ? 503 : 200 }.port
+            try exchange(harness, "Cookie: \(cookie)\r\n", milliseconds: 400) { $0 == first.port ? 503 : 200 }.port
         }
         #expect(ports.count { $0 == first.port } == 15)
     }

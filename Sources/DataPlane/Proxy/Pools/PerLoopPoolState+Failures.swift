@@ -43,6 +43,20 @@ extension PerLoopPoolState {
         self.reportFailure(failure, backend: backend)
         backend.shared.recordRequestFailure(failure)
         if self.backendList.usesClusterWideLoad { backend.load.recordFailure() }
+        self.countTowardEjection(failure, backend: backend, requestFingerprint: requestFingerprint())
+    }
+
+    /// Records that a hedge served a request first, which is a timeout for passive health checks but logs no failure.
+    func recordOvertaken(_ backend: PerLoopBackendState, after waited: UInt64, of exchange: Exchange) {
+        if !exchange.isAimed { self.observe(backend) { $0.recordOvertaken(waited: waited) } }
+        self.countTowardEjection(.timeout, backend: backend, requestFingerprint: exchange.clientAndPathHash)
+    }
+
+    private func countTowardEjection(
+        _ failure: BackendFailure,
+        backend: PerLoopBackendState,
+        requestFingerprint: @autoclosure () -> UInt64
+    ) {
         guard let rules = self.backendList.passiveHealthRules else { return }
         let isReached: Bool = rules.count(
             failure,

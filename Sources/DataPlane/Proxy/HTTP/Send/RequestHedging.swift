@@ -17,6 +17,14 @@ enum RequestHedging {
         case malformed
     }
 
+    /// Whether a backend in service is left for a hedge; an ejected one would win the race with a quick error.
+    static func hasBackend(for exchange: Exchange, in pool: PerLoopPoolState) -> Bool {
+        let tried: TriedBackendIndices = exchange.pickContext.triedBackends.indices(in: pool)
+        return pool.snapshot.acceptsNewTrafficByBackend.enumerated().contains { index, accepts in
+            accepts && !tried.contains(index) && pool.backends[index].load !== exchange.backend?.load
+        }
+    }
+
     /// Starts hedging: keeps the current attempt running while the request is also sent to another backend.
     static func begin(_ exchange: Exchange) {
         guard let attempt = exchange.attempt.take() else { return }
@@ -51,7 +59,7 @@ enum RequestHedging {
         case .undecided:
             return false
         case .wins:
-            if isEarlier { self.restoreEarlierAttempt(exchange) } else { self.cancelEarlierAttempt(of: exchange) }
+            if isEarlier { self.restoreEarlierAttempt(exchange) } else { self.hedgeWon(exchange, pool, now: now) }
             // Restart the response timeout for the winning attempt. It is suspended while the other attempt of a hedged
             // request is connecting.
             exchange.setDeadline(usingTimeoutsOf: pool, now: now)
@@ -151,6 +159,15 @@ enum RequestHedging {
         self.cancelEarlierAttempt(of: exchange)
         self.resetDeadline(exchange, pool, now: now)
         return true
+    }
+
+    /// Cancels the earlier attempt, and holds that against its backend unless the hedge was merely faster to fail.
+    private static func hedgeWon(_ exchange: Exchange, _ pool: PerLoopPoolState, now: UInt64) {
+        guard let extras = exchange.extras, let earlier = extras.hedgedFirstAttempt.take() else { return }
+        if exchange.parser.response.status < 400 {
+            pool.recordOvertaken(earlier.backend, after: now &- earlier.requestSentAt, of: exchange)
+        }
+        earlier.abandon()
     }
 
     /// Cancels a hedged request's earlier attempt, if any, and closes its connection.

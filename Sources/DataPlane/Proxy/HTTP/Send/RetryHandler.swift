@@ -147,6 +147,7 @@ enum RetryHandler {
             ?? false
         let isPinned = hedges && (hasSession || exchange.upstream?.pinnedConnectionSet != nil)
         if !exchange.hasPartialResponse, exchange.extras?.isHedged != true, !isPinned,
+            !hedges || RequestHedging.hasBackend(for: exchange, in: pool.current),
             let tried = self.excludedBackendsIfRetryAllowed(of: exchange, pool: pool, now: now)
         {
             switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
