@@ -13,12 +13,14 @@ final class DegradedNode {
     let member: ClusterView.Member
     let supervisor: PoolSupervisor
     let transport = DataPlanePeerMessageSender()
-    var observations: [Int: BackendObservation] = [:]
+    private var observations: [Int: BackendObservation] = [:]
     var queue: [DegradedSimulation.Attempt] = []
+    private let weighsFailures: Bool
     private let collector: OutcomeCollector
     private let loop = EmbeddedEventLoop()
 
-    init(_ number: Int, pool: Pool, isClustered: Bool) {
+    init(_ number: Int, pool: Pool, isClustered: Bool, weighsFailures: Bool) {
+        self.weighsFailures = weighsFailures
         guard let address = PeerAddress(bytes: [127, 0, 0, 1], port: UInt16(number + 1)) else { preconditionFailure() }
         member = .init(
             identity: MemberIdentity(name: "node-\(number)", epoch: 1),
@@ -69,8 +71,12 @@ final class DegradedNode {
         }
     }
 
+    func observe(_ index: Int, isSuccess: Bool = false, _ change: (inout BackendObservation) -> Void) {
+        if isSuccess || weighsFailures { change(&observations[index, default: .init()]) }
+    }
+
     func record(_ failure: BackendFailure, at index: Int, fingerprint: UInt64, isAimed: Bool) {
-        observations[index, default: .init()].record(failure, waited: nil, isAimed: isAimed)
+        observe(index) { $0.record(failure, waited: nil, isAimed: isAimed) }
         let (backend, rules) = (supervisor.backendList.backends[index], supervisor.backendList.passiveHealthRules)
         guard rules?.count(failure, in: backend.failureStreak, fingerprint: fingerprint, now: supervisor.now()) == true
         else { return }

@@ -1,7 +1,7 @@
 import Base
 
 extension DegradedScenario {
-    /// Draws a pool, its load, its clients and at most one fault.
+    /// Draws a pool, its load, its clients, and at most one fault and one other event.
     init(seed: UInt64) {
         var random = FastRandomGenerator(seed: seed &* 0x9E37_79B9_7F4A_7C15)
         func draw<Value>(_ values: Value...) -> Value { values[random.nextIntBelow(values.count)] }
@@ -12,7 +12,7 @@ extension DegradedScenario {
         work = max(draw(0.05, 0.1, 0.2, 0.3), Double(backends * slots) / 300)
         spread = draw(0.2, 0.4, 0.9)
         rate = (0.3 + 0.6 * random.unit()) * Double(backends * slots) / work
-        patience = max(6 * work, draw(1, 2, 2, 5, 10))
+        patience = max(6 * work, draw(1, 2, 2, 5, 10, 30))
         (retries, halfCloses, cancelling) = (draw(0, 0, 2), draw(false, true), draw(0, 0, 0, 0.05))
         (sheds, skipsAbandoned) = draw((false, false), (false, false), (false, true), (slots > 2, false))
         commonErrors = draw(0, 0, 0, 0.02)
@@ -27,7 +27,12 @@ extension DegradedScenario {
             draw("ip_hash", "consistent_hash", "maglev")
         )
         if backends >= 4 { zones = draw([0], [0], [0], [0, 0.02]) }
-        (faultLength, aftermath) = (draw(2, 3, 5, 10, 20, 30), 30)
+        hasSessions = !hasAffinity && random.nextIntBelow(8) == 0
+        (faultLength, aftermath) = (draw(2, 3, 5, 10, 20, 30, 90, 90), 30)
+        if backends > 20 { faultLength = min(30, faultLength) }
+        let delay = min(draw(0.3, 0.6, 2), patience / 4)
+        event = draw(nil, draw(Event.slowDatabase(delay), .brokenEndpoint(draw(500, 503)), .throttledCrawler))
+        eventDelay = draw(-8, 5, 5)
         let count = max(1, backends / draw(10, 5, 3))
         switch random.nextIntBelow(12) {
         case 0: break
@@ -37,17 +42,40 @@ extension DegradedScenario {
         case 4: (failure, failing) = (.refused, Array(repeating: 1, count: count))
         case 5: (failure, failing) = (draw(.status(404), .status(429), .stall), Array(repeating: 1, count: count))
         default:
-            failure = draw(.status(500), .status(500), .status(503), .status(503), .hang, .badPath)
+            failure = draw(.status(500), .status(500), .status(502), .status(503), .hang, .badPath)
             failing = Array(repeating: draw(0.15, 0.3, 0.6, 1, 1, 1), count: count)
         }
     }
 
-    /// The same scenario without passive health checks; `least_time` always has them, so it becomes least connections.
-    var control: DegradedScenario {
+    var withoutPassiveHealth: DegradedScenario { control(passiveHealth: "off") }
+
+    /// The same scenario with fixed ejections instead of weights, for the statuses to which the defaults react.
+    var withPlainEjection: DegradedScenario {
+        var control = control(passiveHealth: "{base_ejection: 10s\(hasAffinity ? "" : ", statuses: [500-599]")}")
+        control.weighsFailures = false
+        return control
+    }
+
+    var withoutFault: DegradedScenario {
+        var control = withoutPassiveHealth
+        (control.failing, control.slowness) = (failing.map { _ in 0 }, [])
+        return control
+    }
+
+    /// `least_time` always weighs failures, so it becomes least connections.
+    private func control(passiveHealth: String) -> DegradedScenario {
         var control = self
-        control.settings += ", passive_health: off"
+        control.settings += ", passive_health: \(passiveHealth)"
         if algorithm == "least_time" { control.algorithm = "least_connections" }
         return control
+    }
+
+    var hasAffinity: Bool { hasSessions || ["ip_hash", "consistent_hash", "maglev"].contains(algorithm) }
+
+    /// Whether backends send only server errors for over a minute; by default, 500 moves no sessions or hash keys.
+    var hasLastingTotalFault: Bool {
+        guard case .status(let status) = failure else { return false }
+        return faultLength > 60 && failing.first == 1 && status >= (hasAffinity ? 502 : 500)
     }
 
     /// Whether there is a fault, and the other backends could serve all requests at 80 % load.

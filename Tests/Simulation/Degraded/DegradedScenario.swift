@@ -11,6 +11,16 @@ struct DegradedScenario {
         case badPath
     }
 
+    /// Something other than overload that affects all backends alike.
+    enum Event {
+        /// Each response takes this much longer, whatever the load.
+        case slowDatabase(Double)
+        /// An endpoint with 15 % of the requests responds with this status.
+        case brokenEndpoint(Int)
+        /// A crawler adds 30 % more requests, which get 429 at once and do not count.
+        case throttledCrawler
+    }
+
     var rate: Double
     /// The request rate during the fault.
     var peak: Double?
@@ -46,7 +56,14 @@ struct DegradedScenario {
     var spread = 0.4
     /// The share of requests that every backend fails at all times.
     var commonErrors = 0.0
+    var event: Event?
+    /// When the event begins, relative to the fault.
+    var eventDelay = 5.0
     var retries = 0
+    /// Whether clients have sticky sessions, of 20 requests on average.
+    var hasSessions = false
+    /// Whether the weights learn of failures; no setting turns off only that.
+    var weighsFailures = true
     /// Whether a request stays in flight after its client has given up, as with HTTP/1.
     var halfCloses = false
     /// Whether backends drop the queued requests of clients that have given up.
@@ -64,6 +81,7 @@ struct DegradedScenario {
     var yaml: String {
         let limit = hasLimit ? ", max_connections: \(slots)" : ""
         let list = (0..<backends).map { "{address: '127.0.0.1:\($0 + 1)', zone: z\(zone(of: $0))\(limit)}" }
+        let settings = settings + (hasSessions ? ", sticky: {cookie: {name: s}}" : "")
         return """
             node: {zone: z0}
             listeners: {web: {address: '127.0.0.1:0', pool: main}}
@@ -76,11 +94,17 @@ struct DegradedScenario {
         return start..<start + faultLength
     }
 
+    func event(at time: Double) -> Event? { time >= faultPeriod.lowerBound + eventDelay ? event : nil }
+
     func roundTrip(to backend: Int) -> Double { zones[zone(of: backend)] }
 
     func zone(of backend: Int) -> Int { backend * zones.count / backends }
 
     private static let sites = [0, 0.03, 0.15]
+
+    private static func broken(during event: Event) -> DegradedScenario {
+        .init(rate: 40, backends: 4, slots: 100, work: 0.08, failing: [1], failure: .status(502), event: event)
+    }
 
     static let named: [String: DegradedScenario] = [
         "partial": .init(rate: 30, failing: [0.3]),
@@ -145,6 +169,10 @@ struct DegradedScenario {
             faultLength: 2,
             stagger: 4
         ),
+        "one of two suffices": .init(rate: 17, backends: 2, slots: 2, failing: [1], failure: .status(502)),
+        "slow database": .broken(during: .slowDatabase(0.32)),
+        "shared 503": .broken(during: .brokenEndpoint(503)),
+        "crawler": .broken(during: .throttledCrawler),
         "slow": .init(rate: 8, slowness: [10]),
         "unequal": .init(rate: 25, slowness: [3, 3, 2]),
         "healthy": .init(rate: 80, slots: 2),

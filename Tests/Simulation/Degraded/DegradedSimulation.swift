@@ -16,13 +16,14 @@ final class DegradedSimulation {
         /// Decides the node, hash key and errors, so that they do not depend on other requests.
         var luck = FastRandomGenerator(seed: 0)
         var (latency, succeeded) = (Double?.none, false)
+        var (session, isCrawler) = (Int?.none, false)
     }
 
     /// A client's try to get a response.
     final class Attempt {
         let (request, node, start): (Request, DegradedNode, Double)
         var (backend, sentAt, tried) = (Int?.none, 0.0, TriedBackendIndices())
-        var (hasHead, isOver) = (false, false)
+        var (hasHead, isOver, hasCookie) = (false, false, false)
 
         init(_ request: Request, node: DegradedNode, start: Double) {
             (self.request, self.node, self.start) = (request, node, start)
@@ -40,12 +41,16 @@ final class DegradedSimulation {
     private let clock = SimulatedClock()
     private var busy: [Int]
     private var queues: [ArraySlice<Attempt>]
+    /// The backend that each sticky session's cookie names.
+    private var cookies: [Int: Int] = [:]
 
     init(_ scenario: DegradedScenario, seed: UInt64) throws {
         self.scenario = scenario
         (traffic, random) = (FastRandomGenerator(seed: seed), FastRandomGenerator(seed: ~seed))
         let pool = try Configuration.load(yaml: scenario.yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
-        nodes = (0..<scenario.nodes).map { DegradedNode($0, pool: pool, isClustered: scenario.nodes > 1) }
+        nodes = (0..<scenario.nodes).map {
+            DegradedNode($0, pool: pool, isClustered: scenario.nodes > 1, weighsFailures: scenario.weighsFailures)
+        }
         busy = Array(repeating: 0, count: scenario.backends)
         queues = busy.map { _ in [] }
         for node in nodes {
@@ -108,13 +113,23 @@ final class DegradedSimulation {
         guard attempt.node.supervisor.sharedPool.tryEnterQueue(loopIndex: 0, rank: 0) else { return finish(attempt) }
         attempt.node.queue.insert(attempt, at: attempt.tried.isEmpty ? attempt.node.queue.count : 0)
         dispatchQueue(of: attempt.node)
+        guard attempt.backend == nil else { return }
+        clock.after(Pool.Queue.defaults.timeout / .seconds(1)) { if attempt.backend == nil { self.finish(attempt) } }
+    }
+
+    private func pick(for attempt: Attempt) -> BalancingAlgorithmResult {
+        let table = attempt.node.supervisor.selectionTable
+        if let index = attempt.request.session.flatMap({ cookies[$0] }) {
+            attempt.hasCookie = true
+            if table.acquire(stickyBackend: index, tried: attempt.tried) { return .backend(index) }
+        }
+        return table.acquire(key: attempt.request.start.bitPattern, random: &random, tried: attempt.tried)
     }
 
     private func dispatchQueue(of node: DegradedNode) {
         while let attempt = node.queue.first {
             if !attempt.isOver {
-                let key = attempt.request.start.bitPattern
-                switch node.supervisor.selectionTable.acquire(key: key, random: &random, tried: attempt.tried) {
+                switch pick(for: attempt) {
                 case .backend(let index): forward(attempt, to: index)
                 case .none: finish(attempt)
                 case .full, .awaitingShare: return
@@ -135,13 +150,16 @@ final class DegradedSimulation {
 
     private func endResponse(_ attempt: Attempt, status: Int, isComplete: Bool = true) {
         guard let (index, time) = release(attempt) else { return }
+        let isAimed = attempt.isOver || attempt.hasCookie
         if status >= 500 {
-            attempt.node.record(.status(status), at: index, fingerprint: random.next(), isAimed: attempt.isOver)
+            attempt.node.record(.status(status), at: index, fingerprint: random.next(), isAimed: isAimed)
         } else {
             attempt.node.supervisor.backendList.backends[index].failureStreak.recordSuccess()
-            attempt.node.observations[index, default: .init()]
-                .recordResponse(status: status, isComplete: isComplete, time: time, isAimed: attempt.isOver)
+            attempt.node.observe(index, isSuccess: status == 200 && isComplete) {
+                $0.recordResponse(status: status, isComplete: isComplete, time: time, isAimed: isAimed)
+            }
         }
+        if let session = attempt.request.session, !attempt.isOver { cookies[session] = index }
         finish(attempt, succeeded: status == 200 && isComplete)
     }
 
@@ -165,6 +183,19 @@ final class DegradedSimulation {
             * (traffic.unit() < scenario.costly.share ? scenario.costly.factor : 1)
         request.patience = traffic.unit() < scenario.cancelling ? traffic.unit() * scenario.work : scenario.patience
         if scenario.measuredPeriod.contains(clock.now) { requests.append(request) }
+        if scenario.hasSessions {
+            let session = traffic.nextIntBelow(Int(3 * scenario.rate) + 1)
+            request.session = session
+            if traffic.nextIntBelow(20) == 0 { cookies[session] = nil }
+        }
+        send(request)
+        if case .throttledCrawler = scenario.event(at: clock.now), traffic.unit() < 0.3 { crawl() }
+    }
+
+    private func crawl() {
+        let request = Request()
+        (request.start, request.luck) = (clock.now.nextUp, FastRandomGenerator(seed: traffic.next()))
+        (request.isCrawler, request.patience, request.attempts) = (true, scenario.patience, scenario.retries)
         send(request)
     }
 
@@ -178,11 +209,13 @@ final class DegradedSimulation {
     private func giveUp(_ attempt: Attempt) {
         guard let index = attempt.backend else { return finish(attempt) }
         if attempt.hasHead { return endResponse(attempt, status: 200, isComplete: false) }
-        attempt.node.observations[index, default: .init()].recordAbandonment(
-            queued: UInt64((attempt.sentAt - attempt.start) * 1e9),
-            waited: UInt64((clock.now - attempt.sentAt) * 1e9),
-            isAimed: false
-        )
+        attempt.node.observe(index) {
+            $0.recordAbandonment(
+                queued: UInt64((attempt.sentAt - attempt.start) * 1e9),
+                waited: UInt64((clock.now - attempt.sentAt) * 1e9),
+                isAimed: attempt.hasCookie
+            )
+        }
         if !scenario.halfCloses { _ = release(attempt) }
         finish(attempt)
     }
@@ -209,7 +242,9 @@ final class DegradedSimulation {
             case .hang, .badPath: return clock.after(faultLeft(at: index)) { self.endResponse(attempt, status: 500) }
             }
         }
-        if busy[index] < scenario.slots {
+        if attempt.request.isCrawler {
+            clock.after(delay) { self.endResponse(attempt, status: 429) }
+        } else if busy[index] < scenario.slots {
             serve(attempt, at: index)
         } else if scenario.sheds {
             clock.after(delay) { self.endResponse(attempt, status: 503) }
@@ -228,12 +263,18 @@ final class DegradedSimulation {
 
     private func serve(_ attempt: Attempt, at index: Int) {
         let work = attempt.isOver && scenario.skipsAbandoned ? 0 : attempt.request.work
-        let status = attempt.request.luck.unit() < scenario.commonErrors ? 500 : 200
+        let luck = attempt.request.luck.unit()
+        var (status, delay) = (luck < scenario.commonErrors ? 500 : 200, scenario.roundTrip(to: index))
+        switch scenario.event(at: clock.now) {
+        case .slowDatabase(let seconds): delay += seconds
+        case .brokenEndpoint(let error): if luck > 0.85 { status = error }
+        case .throttledCrawler, nil: break
+        }
         busy[index] += 1
         clock.after(min(work * (fault(scenario.slowness, index) ?? 1), faultLeft(at: index) + work)) { [self] in
             busy[index] -= 1
             if let next = queues[index].popFirst() { serve(next, at: index) }
-            clock.after(scenario.roundTrip(to: index)) { self.endResponse(attempt, status: status) }
+            clock.after(delay) { self.endResponse(attempt, status: status) }
         }
     }
 }

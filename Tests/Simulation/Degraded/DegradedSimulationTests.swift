@@ -33,6 +33,14 @@ import Testing
     }
 
     @Test(
+        arguments: ["one of two suffices", "slow database", "shared 503", "crawler"],
+        ["round_robin", "least_connections", "consistent_hash"]
+    )
+    func a_broken_backend_stays_out_while_the_others_cope(name: String, algorithm: String) throws {
+        #expect(try median(name, algorithm, nodes: 1) { $0.share(from: 15) { $0.backend == 0 } } < 0.05)
+    }
+
+    @Test(
         arguments: ["healthy", "mixed", "long polls", "needed", "bad page", "bad page, two", "cancelling", "shedding"],
         ["least_connections", "least_time"]
     )

@@ -1,49 +1,45 @@
 import Testing
 
-/// Compares the default settings with `passive_health: off` on drawn scenarios; ``SeedRunner`` selects the seeds.
+/// Compares the defaults with `passive_health: off` and with plain ejection; ``SeedRunner`` selects the scenarios.
 @Suite struct DrawnScenarioTests {
+    /// The shares of failed requests in one scenario.
     private struct Result {
-        let scenario: DegradedScenario
-        let (failed, failedInControl): (Double, Double)
+        let (defaults, off, ejection): (Double, Double, Double)
+        /// The share that a lasting total fault added, if there was one and the other backends had room.
+        var added: Double?
 
-        var harm: Double { failed - failedInControl }
+        var isWorseThanOff: Bool { defaults > off + 0.05 }
+        var isWorseThanEither: Bool { defaults > min(off, ejection) + 0.05 }
 
         init(seed: UInt64) throws {
-            scenario = DegradedScenario(seed: seed)
-            failed = try DegradedSimulation(scenario, seed: seed).failedShare
-            failedInControl = try DegradedSimulation(scenario.control, seed: seed).failedShare
-        }
-    }
-
-    /// The first thousand seeds include these, in which retrying clients sustain an overload.
-    private static let knownCollapses: [UInt64: Comment] = [
-        831: "the control sheds load by giving a backend that sends only 429 more than its share",
-        884: "the control sheds load by giving a backend that sends only 404 more than its share",
-    ]
-
-    private func means(_ results: [Result]) -> (failed: Double, control: Double) {
-        let count = Double(results.count)
-        return (results.reduce(0) { $0 + $1.failed } / count, results.reduce(0) { $0 + $1.failedInControl } / count)
-    }
-
-    @Test func the_defaults_do_no_harm() throws {
-        let results = try SeedRunner.seeds(usually: 24).map { seed in
-            let result = try Result(seed: seed)
-            withKnownIssue(Self.knownCollapses[seed], isIntermittent: true) {
-                #expect(result.harm <= 0.15, "APUS_SIMULATION_SEED=\(seed): \(result)")
-            } when: {
-                Self.knownCollapses[seed] != nil
+            func run(_ scenario: DegradedScenario) throws -> Double {
+                try DegradedSimulation(scenario, seed: seed).failedShare
             }
-            return result
+            let scenario = DegradedScenario(seed: seed)
+            defaults = try run(scenario)
+            off = try run(scenario.withoutPassiveHealth)
+            ejection = try run(scenario.withPlainEjection)
+            if scenario.hasLastingTotalFault, scenario.hasRoom { added = try defaults - run(scenario.withoutFault) }
+            if isWorseThanEither || SeedRunner.replayed != nil { print("APUS_SIMULATION_SEED=\(seed): \(self)") }
         }
-        let (all, withRoom) = (means(results), means(results.filter(\.scenario.hasRoom)))
-        let harmed = results.count { $0.harm > 0.05 }
-        print(
-            "\(results.count) scenarios: \(all); with room: \(withRoom); \(harmed) lost over 5 points; worst: \(results.map(\.harm).max() ?? 0)"
-        )
+    }
+
+    private func mean(_ values: [Double]) -> Double { values.reduce(0, +) / Double(max(1, values.count)) }
+
+    @Test func the_defaults_beat_both_controls() throws {
+        let results = try SeedRunner.seeds(usually: 16).map(Result.init)
         guard SeedRunner.replayed == nil else { return }
-        #expect(Double(harmed) <= (0.02 * Double(results.count)).rounded(.up))
-        #expect(all.failed < all.control)
-        #expect(withRoom.failed <= 0.6 * withRoom.control)
+        let failed = (
+            defaults: mean(results.map(\.defaults)), off: mean(results.map(\.off)),
+            ejection: mean(results.map(\.ejection))
+        )
+        let worse = (off: results.count(where: \.isWorseThanOff), either: results.count(where: \.isWorseThanEither))
+        let added = results.compactMap(\.added)
+        print("\(results.count) scenarios: \(failed); over 5 points worse than \(worse)")
+        print("\(added.count) lasting total faults added \(mean(added))")
+        #expect(failed.defaults < min(failed.off, failed.ejection))
+        #expect(Double(worse.off) <= (0.025 * Double(results.count)).rounded(.up))
+        #expect(Double(worse.either) <= (0.05 * Double(results.count)).rounded(.up))
+        #expect(mean(added) <= 0.015)
     }
 }
