@@ -38,6 +38,7 @@ struct SimulatedCluster {
     var nodes: [Node]
     /// The share of messages that get lost.
     var loss = 0.1
+    var respondsWithDrainStatus = false
     private(set) var now = Duration.zero
     /// All transitions so far, with their time and node.
     private(set) var log: [(time: Duration, node: String, transition: HealthCheckHistory.Transition)] = []
@@ -45,7 +46,7 @@ struct SimulatedCluster {
     private var random: SeededGenerator
     private let backend: UInt64
 
-    init(count: Int, seed: UInt64) {
+    init(count: Int, seed: UInt64, allowsSelfDrain: Bool = false) {
         random = SeededGenerator(state: seed)
         backend = random.next()
         let timing = BackendHealthConsensus.Timing(interval: Self.interval, timeout: Self.timeout)
@@ -56,6 +57,7 @@ struct SimulatedCluster {
                 history: Self.history(.unchecked)
             )
         }
+        for index in nodes.indices where allowsSelfDrain { nodes[index].verdict.allowSelfDrain() }
         membersChanged()
     }
 
@@ -101,10 +103,14 @@ struct SimulatedCluster {
     private mutating func act(_ index: Int) {
         if let due = nodes[index].nextCheck, due <= now {
             nodes[index].checks += 1
-            let transition = nodes[index].history.record(isSuccess: nodes[index].reaches)
+            let (reaches, drain) = (nodes[index].reaches, nodes[index].verdict.selfDrain)
+            let transition =
+                reaches && respondsWithDrainStatus && nodes[index].verdict.acceptsDrainStatus
+                ? nodes[index].history.record(drainStatus: 404)
+                : nodes[index].history.record(isSuccess: reaches && !respondsWithDrainStatus)
             nodes[index].nextCheck = now + HealthCheckSchedule(interval: Self.interval).nextDelay(using: &random)
             take(nodes[index].verdict.recordCheck(nodes[index].history, now: now), at: index)
-            if transition != .unchanged { broadcast(index) }
+            if transition != .unchanged || drain != nodes[index].verdict.selfDrain { broadcast(index) }
         }
         if let event = nodes[index].verdict.nextEvaluationAt, event <= now {
             take(nodes[index].verdict.expireReportsAndReevaluate(now: now), at: index)

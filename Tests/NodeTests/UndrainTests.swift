@@ -90,6 +90,26 @@ struct UndrainTests {
         }
     }
 
+    @Test("a drain status overrides the expected response, is no failure, and outlasts an undrain")
+    func selfDrain() async throws {
+        let backend = try backend(Monitor<String?>("404 Not Found"))
+        let check =
+            "path: /health, interval: 1h, timeout: 60s, expected_statuses: 200-499, expect: fine, drain_statuses: 404"
+        try await serve(yaml: yaml([backend], "health_check: {\(check)}"), stopping: [backend]) { node async throws in
+            try await node.untilReady()
+            #expect(
+                try await node.admin("/v1/pools/main/backends/a").text.contains(
+                    #""reason":"health check: 404","state":"draining""#
+                )
+            )
+            #expect(try node.get().status == 200, "it is the last resort")
+            try await drain(true, at: node)
+            #expect(try node.get().status == 503)
+            let response = try await node.put("/v1/pools/main/backends/a", #"{"drain": false}"#)
+            #expect(response.text.contains(#""drain_reason":"health check: 404""#))
+        }
+    }
+
     @Test("of two concurrent drains at different nodes, at most one takes the last but one backend")
     func minUp() async throws {
         let backends = [try Backend.responding(), try Backend.responding()]

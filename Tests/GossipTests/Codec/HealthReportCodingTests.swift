@@ -14,9 +14,9 @@ struct HealthReportCodingTests {
         )
     }
 
-    private func body(_ healthReports: [HealthReport]) throws -> [UInt8] {
+    private func body(_ healthReports: [HealthReport], round: UInt8? = nil) throws -> [UInt8] {
         var writer = PayloadWriter(maxBytes: 1_200)
-        writer.writeLoadReport(LoadReportMessage(sequence: 3, healthReports: healthReports))
+        writer.writeLoadReport(LoadReportMessage(sequence: 3, healthReports: healthReports, round: round))
         var reader = try #require(PayloadReader(writer.bytes))
         _ = reader.nextMessageKind()
         return reader.currentMessageBody
@@ -48,6 +48,22 @@ struct HealthReportCodingTests {
         _ = reader.nextMessageKind()
         let (identity, read) = (reader.readIdentity(), reader.readHealthReports())
         #expect(identity == owner && read == healthReports)
+    }
+
+    @Test("drain ages follow all older fields, and round-trip", arguments: [0, 300, UInt32.max])
+    func drainAges(age: UInt32) throws {
+        var reports = [self.healthReport(1, upFor: nil), self.healthReport(2, upFor: nil)]
+        let older = try self.body(reports, round: 1)
+        reports[1].drainingForMilliseconds = age
+        let newer = try self.body(reports, round: 1)
+        #expect(newer.starts(with: older))
+        #expect(try self.read(newer)?.healthReports == reports)
+        #expect(try self.read(older + [1, 2, 0]) == nil, "the index is out of range")
+        var writer = PayloadWriter(maxBytes: 1_200)
+        _ = writer.writeHealthReports(reports, of: MemberIdentity(name: "one", epoch: 7))
+        var reader = try #require(PayloadReader(writer.bytes))
+        _ = (reader.nextMessageKind(), reader.readIdentity())
+        #expect(reader.readHealthReports() == reports)
     }
 
     @Test("the uptime field is compatible with older releases")

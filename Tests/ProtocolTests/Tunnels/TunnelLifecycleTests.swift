@@ -74,6 +74,28 @@ struct TunnelLifecycleTests {
         }
     }
 
+    @Test("drain_tunnels sends Close 1001 to the backend too", arguments: [0, 125, 126, 65_536])
+    func closeFrameForBackend(length: Int) async throws {
+        let last = Monitor<[UInt8]?>(nil)
+        let backend = try Backend { connection in
+            guard let request = try connection.request() else { return }
+            try connection.send(WebSocket.response(to: request))
+            let socket = WebSocket(stream: connection.stream, isClient: false)
+            try socket.send(socket.next())
+            let frame = try? socket.next()
+            last.update { $0 = frame?.kind == .close ? frame?.payload : [] }
+        }
+        let admin = #"admin: {address: "127.0.0.1:0"}"#
+        try await serve(backend, pool: "drain_deadline: 0s\ndrain_tunnels: true", rest: admin) { node in
+            let socket = try node.client().webSocket("/ws")
+            _ = try socket.exchange(String(repeating: "a", count: length))
+            #expect(try await node.put("/v1/pools/main/backends/\(backend.address)", #"{"drain": true}"#).status == 200)
+            try last.wait { $0 != nil }
+            #expect(last.now == [0x03, 0xE9])
+            #expect(try socket.next().payload == [0x03, 0xE9])
+        }
+    }
+
     @Test("a backend that goes down loses its tunnels, also those from before a reload, and no other does")
     func backendDown() async throws {
         let backends = [try HealthCheckedBackend(), try HealthCheckedBackend()]

@@ -157,4 +157,21 @@ struct ConnectionReleaseTests {
         let closeFrame: [UInt8] = sent.1 ? [0x88, 2, 0x03, 0xE9] : []
         #expect(client.takeBytes() == sent.0 + closeFrame)
     }
+
+    @Test(arguments: 0...7)
+    func shutdown_sends_a_backend_no_Close_frame_inside_a_frame(sentBytes: Int) throws {
+        let harness = try ProxyHarness()
+        let (client, upgrade) = (try harness.client(), "Connection: Upgrade\r\nUpgrade: WebSocket\r\n\r\n")
+        client.send("GET / HTTP/1.1\r\nHost: a\r\n" + upgrade)
+        harness.settle()
+        let backend = try #require(try harness.accept())
+        backend.send("HTTP/1.1 101 Switching Protocols\r\n" + upgrade)
+        harness.settle()
+        let frame: [UInt8] = [0x81, 0x81, 1, 2, 3, 4, 5]
+        for byte in frame.prefix(sentBytes) { client.send([byte]) }
+        harness.settle()
+        _ = backend.takeBytes()
+        harness.end()
+        #expect(backend.takeBytes().count == (sentBytes.isMultiple(of: frame.count) ? 8 : 0))
+    }
 }
