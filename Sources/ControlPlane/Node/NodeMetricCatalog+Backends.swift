@@ -1,0 +1,64 @@
+import Control
+import Statistics
+
+/// The metrics of each backend.
+extension NodeMetricCatalog {
+    static func backendFamilies(_ pools: [PoolReport]) -> [MetricFamily] {
+        let backends: [([Label], BackendReport)] = pools.flatMap { pool in
+            pool.backends.map { ([Label("pool", pool.name), Label("backend", $0.name)], $0) }
+        }
+        return MetricFamily.makeFamilies(self.backendMetrics, backends) + self.backendCounterFamilies(pools)
+    }
+
+    private static let backendMetrics: [MetricDefinition<BackendReport>] = [
+        .gauge("apus_backend_up", "Whether the backend takes new requests.") { $0.state == .up ? 1 : 0 },
+        .gauge("apus_backend_standby", "Present while the backend is a standby.") { $0.isStandby ? 1 : nil },
+        .gauge("apus_backend_weight", "The backend's weight.") { $0.weight },
+        .doubleGauge("apus_backend_effective_weight", "The weight after failures, response time and slow start.") {
+            $0.effectiveWeight
+        },
+        .gauge(
+            "apus_backend_degraded",
+            "Present while the backend has a reduced weight or keeps failing.",
+            by: "reason"
+        ) { backend in
+            (backend.failing == nil ? backend.weightReason : "failures").map { [$0: 1] } ?? [:]
+        },
+        .gauge("apus_backend_in_flight", "Requests, TCP connections and UDP sessions in flight.") { $0.inFlight.local },
+        .gauge("apus_backend_idle_connections", "Idle keep-alive connections.") { $0.idleConnections },
+        .gauge(
+            "apus_backend_last_success_timestamp_seconds",
+            "Time of the backend's last successful response or health check."
+        ) { $0.lastSuccessUnixSeconds },
+    ]
+
+    private static let backendCounterMetrics: [MetricDefinition<BackendReport.CumulativeCounters>] = [
+        .counter("apus_backend_requests_total", "Requests sent, including retries.") { $0.requests },
+        .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") { $0.failures },
+        .counter("apus_backend_connects_total", "Connections opened.") { $0.connects },
+        .counter("apus_backend_connect_failures_total", "Failed connection attempts to the backend.") {
+            $0.connectFailures
+        },
+        .counter("apus_backend_retries_total", "Requests retried after failing on this backend.") { $0.retries },
+        .counter("apus_backend_ejections_total", "Ejections by passive health checks.") { $0.ejections },
+        .counter("apus_backend_check_successes_total", "Health checks that succeeded.") { $0.healthCheckSuccesses },
+        .counter("apus_backend_check_failures_total", "Failed health checks.") { $0.healthCheckFailures },
+    ]
+
+    /// Returns the per-backend counters.
+    ///
+    /// Removed backends are included, so that sums over a pool never decrease.
+    private static func backendCounterFamilies(_ pools: [PoolReport]) -> [MetricFamily] {
+        let former = PoolReport.removedBackendsLabel
+        let records = pools.flatMap { pool in
+            (pool.backends.map { ($0.name, $0.counts) } + [(former, pool.removedBackendCounts)]).map { name, counts in
+                ([Label("pool", pool.name), Label("backend", name)], counts)
+            }
+        }
+        return MetricFamily.makeFamilies(self.backendCounterMetrics, records).map { family in
+            var family = family
+            family.samples.removeAll { $0.value == .integer(0) && $0.labels.last?.value == former }
+            return family
+        }
+    }
+}
