@@ -30,7 +30,7 @@ struct ProcessMetricsTests {
             switch try #require(families.first { $0.name == name }?.samples.first?.value) {
             case .integer(let value): Double(value)
             case .real(let value): value
-            case .histogram: .nan
+            case .histogram, .summary: .nan
             }
         }
         #expect(try value("apus_process_resident_memory_bytes") > 1_000_000)

@@ -26,7 +26,8 @@ struct ParsedMetrics {
                 guard words.count == 4 else { throw FormatError(line: String(line), reason: "no help") }
                 helped = words[2]
             } else if line.hasPrefix("# TYPE ") {
-                guard words.count == 4, ["counter", "gauge", "histogram"].contains(words[3]), words[2] == helped,
+                guard words.count == 4, ["counter", "gauge", "histogram", "summary"].contains(words[3]),
+                    words[2] == helped,
                     self.families[words[2]] == nil, words[3] != "counter" || words[2].hasSuffix("_total")
                 else { throw FormatError(line: String(line), reason: "invalid, duplicate or unexpected TYPE") }
                 current = words[2]
@@ -37,8 +38,8 @@ struct ParsedMetrics {
                 }
                 let series = String(line[..<space])
                 let name = String(series.prefix { $0 != "{" })
-                let isHistogram = self.families[current]?.type == "histogram"
-                let suffixes = isHistogram ? ["_bucket", "_sum", "_count"] : [""]
+                let parts = ["histogram": ["_bucket", "_sum", "_count"], "summary": ["_sum", "_count"]]
+                let suffixes = parts[self.families[current]?.type ?? ""] ?? [""]
                 guard suffixes.contains(where: { name == current + $0 }) else {
                     throw FormatError(line: String(line), reason: "sample of an undeclared metric")
                 }

@@ -35,6 +35,12 @@ extension NodeMetricCatalog {
     private static let backendCounterMetrics: [MetricDefinition<BackendReport.CumulativeCounters>] = [
         .counter("apus_backend_requests_total", "Requests sent, including retries.") { $0.requests },
         .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") { $0.failures },
+        .counter("apus_backend_responses_total", "Responses received, by status class.", by: "code") {
+            $0.responses.byClass
+        },
+        .summary("apus_backend_response_seconds", "Time from sending a request to its response head.") {
+            ($0.responses.seconds, $0.responses.total)
+        },
         .counter("apus_backend_connects_total", "Connections opened.") { $0.connects },
         .counter("apus_backend_connect_failures_total", "Failed connection attempts to the backend.") {
             $0.connectFailures

@@ -109,6 +109,7 @@ package struct BackendReport: Sendable, Equatable {
         package var requests = 0
         /// Refused or broken connections, timeouts, invalid responses and 5xx statuses.
         package var failures = 0
+        package var responses: ResponseCounts = ResponseCounts()
         package var connects = 0
         package var connectFailures = 0
         /// Requests retried on any backend after an attempt on this one failed.

@@ -64,7 +64,7 @@ struct DocumentationNameTests {
         #expect(known.count > 50)
         for page in Manual.pages {
             // A histogram has three series.
-            let named = names(in: Manual.source(of: page)).map { $0.replacing("_bucket", with: "") }
+            let named = names(in: Manual.source(of: page)).map { $0.replacing(/_(bucket|sum|count)$/, with: "") }
             #expect(Set(named).subtracting(known) == [], "\(page)")
         }
     }

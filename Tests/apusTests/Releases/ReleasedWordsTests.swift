@@ -46,9 +46,9 @@ struct ReleasedWordsTests {
                 }
             }
             if file == "metrics.txt" {
-                // Example queries use a histogram's `_bucket` series.
+                // Example queries use the series of histograms and summaries.
                 let manual = try Manual.text(of: "apus.1").matches(of: /apus_[a-z0-9_]+/)
-                    .map { $0.0.hasSuffix("_bucket") ? String($0.0.dropLast(7)) : String($0.0) }
+                    .map { String($0.0).replacing(/_(bucket|sum|count)$/, with: "") }
                 #expect(Set(manual) == Self.conditionalMetrics.union(today.keys))
             }
         }

@@ -19,6 +19,8 @@ package struct MetricFamily: Sendable, Equatable {
         /// A metric whose value can increase and decrease.
         case gauge
         case histogram
+        /// The sum and count of observations, without quantiles.
+        case summary
     }
 
     package init(name: String, help: String, kind: Kind, samples: [MetricSample]) {
@@ -97,6 +99,18 @@ package struct MetricDefinition<Record>: Sendable {
         MetricDefinition(name: name, help: help, kind: .histogram) { [MetricSample(.histogram(value($0)))] }
     }
 
+    /// Defines a summary, which has no sample before its first observation.
+    package static func summary(
+        _ name: String,
+        _ help: String,
+        _ value: @escaping @Sendable (Record) -> (sum: Double, count: Int)
+    ) -> MetricDefinition {
+        MetricDefinition(name: name, help: help, kind: .summary) { record in
+            let (sum, count): (Double, Int) = value(record)
+            return count > 0 ? [MetricSample(.summary(sum: sum, count: count))] : []
+        }
+    }
+
     /// Builds the metric family from all records, adding each record's labels to its samples.
     fileprivate func makeFamily(_ records: [(labels: [MetricSample.Label], record: Record)]) -> MetricFamily {
         let all = records.flatMap { labels, record in
@@ -136,11 +150,12 @@ package struct MetricSample: Sendable, Equatable {
 
     /// A sample value.
     ///
-    /// Only ``MetricFamily/Kind/histogram`` families have histogram values.
+    /// Histograms and summaries occur only in families of that kind.
     package enum Value: Sendable, Equatable {
         case integer(Int)
         case real(Double)
         case histogram(Histogram)
+        case summary(sum: Double, count: Int)
     }
 
     package init(_ labels: [Label], _ value: Value) {

@@ -26,6 +26,9 @@ package enum PrometheusTextEncoder {
             appendLine(name, sample.labels, value.description, to: &text)
         case .real(let value):
             appendLine(name, sample.labels, format(value), to: &text)
+        case .summary(let sum, let count):
+            appendLine("\(name)_sum", sample.labels, format(sum), to: &text)
+            appendLine("\(name)_count", sample.labels, count.description, to: &text)
         case .histogram(let histogram):
             append(histogram, metricName: name, labels: sample.labels, to: &text)
         }

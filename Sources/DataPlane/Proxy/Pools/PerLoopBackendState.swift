@@ -66,6 +66,10 @@ final class PerLoopBackendState: @unchecked Sendable {
     /// The histogram of this backend's request durations, or nil before its first request.
     var durationHistogram: DurationHistogram? { self.countsBox.durationHistogram }
 
+    func countResponse(status: Int, nanoseconds: UInt64) {
+        self.countsBox.counts.responses.record(status: status, nanoseconds: nanoseconds)
+    }
+
     func recordDuration(nanoseconds: UInt64) {
         if self.countsBox.durationHistogram == nil { self.countsBox.durationHistogram = DurationHistogram() }
         self.countsBox.durationHistogram?.record(nanoseconds: nanoseconds)
@@ -78,6 +82,7 @@ final class PerLoopBackendState: @unchecked Sendable {
 struct BackendTrafficCounts: Sendable, Equatable {
     var requests: UInt64 = 0
     var failures: UInt64 = 0
+    var responses: ResponseCounts = ResponseCounts()
     var connects: UInt64 = 0
     var connectFailures: UInt64 = 0
     var retries: UInt64 = 0
@@ -87,6 +92,7 @@ struct BackendTrafficCounts: Sendable, Equatable {
     mutating func add(_ other: BackendTrafficCounts) {
         self.requests &+= other.requests
         self.failures &+= other.failures
+        self.responses.add(other.responses)
         self.connects &+= other.connects
         self.connectFailures &+= other.connectFailures
         self.retries &+= other.retries

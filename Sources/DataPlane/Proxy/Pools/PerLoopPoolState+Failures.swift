@@ -7,7 +7,17 @@ import Routing
 /// Passive health checks, based on live traffic.
 extension PerLoopPoolState {
     /// Records a response head, whose success counts for weighting only when the response ends.
-    func recordOutcome(status: Int, backend: PerLoopBackendState, of exchange: Exchange) {
+    ///
+    /// `sentAt` defaults to that of the current attempt.
+    func recordOutcome(
+        status: Int,
+        backend: PerLoopBackendState,
+        of exchange: Exchange,
+        sentAt: UInt64? = nil,
+        now: UInt64
+    ) {
+        let sentAt: UInt64 = sentAt ?? exchange.stats.requestSentAt
+        backend.countResponse(status: status, nanoseconds: now > sentAt ? now - sentAt : 0)
         if status >= 500 {
             self.recordFailure(.status(status), backend: backend, of: exchange)
         } else {

@@ -38,6 +38,7 @@ extension BackendReport.CumulativeCounters {
         self.init()
         self.requests = Int(clamping: counts.requests)
         self.failures = Int(clamping: counts.failures)
+        self.responses = counts.responses
         self.connects = Int(clamping: counts.connects)
         self.connectFailures = Int(clamping: counts.connectFailures)
         self.retries = Int(clamping: counts.retries)

@@ -51,7 +51,7 @@ extension Exchange {
     ) {
         let head = self.parser.response
         self.stats.responseStartedAt = now
-        if let backend = self.backend { pool.recordOutcome(status: head.status, backend: backend, of: self) }
+        if let backend = self.backend { pool.recordOutcome(status: head.status, backend: backend, of: self, now: now) }
         // A connection with a partly sent request cannot be reused.
         if self.stateMachine.request == .complete, let attempt = self.attempt.take() {
             attempt.discardResponse(head, rest: receivedBody, now: now)

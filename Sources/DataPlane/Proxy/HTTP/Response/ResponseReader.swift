@@ -243,7 +243,9 @@ enum ResponseReader {
         exchange.stats.responseStartedAt = now
         exchange.responseBodyReader = BodyReader(head.framing)
         if head.framing == .chunked { self.configureTrailerForwarding(of: exchange, rawHead) }
-        if let backend = exchange.backend { pool.recordOutcome(status: head.status, backend: backend, of: exchange) }
+        if let backend = exchange.backend {
+            pool.recordOutcome(status: head.status, backend: backend, of: exchange, now: now)
+        }
         if let extras = exchange.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
     }
 

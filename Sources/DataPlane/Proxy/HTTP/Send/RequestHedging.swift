@@ -67,7 +67,8 @@ enum RequestHedging {
         case .retriable(let length):
             receivedBytes.moveReaderIndex(forwardBy: length)
             let head = exchange.parser.response
-            pool.recordOutcome(status: head.status, backend: upstream.backend, of: exchange)
+            let sentAt: UInt64? = isEarlier ? extras.hedgedFirstAttempt?.requestSentAt : nil
+            pool.recordOutcome(status: head.status, backend: upstream.backend, of: exchange, sentAt: sentAt, now: now)
             let attempt = isEarlier ? extras.hedgedFirstAttempt.take() : exchange.attempt.take()
             if isEarlier {
                 self.resetDeadline(exchange, pool, now: now)

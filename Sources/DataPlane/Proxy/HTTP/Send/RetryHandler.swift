@@ -116,7 +116,7 @@ enum RetryHandler {
     {
         let head = exchange.parser.response
         if let backend = exchange.backend {
-            pool.recordOutcome(status: head.status, backend: backend, of: exchange)
+            pool.recordOutcome(status: head.status, backend: backend, of: exchange, now: now)
             BackendFailover.recordRetry(of: exchange, after: .status(head.status), backend: backend)
         }
         if let attempt = exchange.attempt.take() { attempt.discardResponse(head, rest: receivedBody, now: now) }
