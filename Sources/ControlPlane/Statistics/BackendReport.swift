@@ -28,6 +28,8 @@ package struct BackendReport: Sendable, Equatable {
     package var weightReason: String?
     /// How the backend fails, if it is up although its last requests all failed.
     package var failing: String?
+    /// Set while the backend fails more than the others.
+    @Boxed package var recentFailures: FailureReport?
     @Boxed package var weightOverride: ActiveOverride<Int>?
     /// An operator's override of whether the backend is draining.
     @Boxed package var drainOverride: ActiveOverride<Bool>?

@@ -68,6 +68,7 @@ extension BackendReport: BinaryPackable {
         packer.packBool(&isStandby)
         packer.packBool(&isDrainPending)
         packer.packString(&drainReason)
+        packer.packOptional(&recentFailures)
     }
 }
 

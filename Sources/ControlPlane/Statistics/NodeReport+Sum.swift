@@ -67,6 +67,7 @@ extension PoolReport {
             own.lastSuccessUnixSeconds = [own.lastSuccessUnixSeconds, new.lastSuccessUnixSeconds].compactMap(\.self)
                 .max()
             own.failing = own.failing ?? new.failing.map { "\($0) (at \(member))" }
+            if own.recentFailures?.lastError == nil { own.recentFailures?.lastError = new.recentFailures?.lastError }
             guard own.state != new.state else { return }
             own.differingStates =
                 (own.differingStates ?? []) + [.init(member: member, state: new.state, reason: new.stateReason)]

@@ -25,6 +25,10 @@ extension PoolSupervisor {
             self.backends[index].recentFailures = nil
             self.backends[index].ejection?.deferredAt = nil
         }
+        // A loss without a failure is a client that stopped waiting.
+        if let last = observation.lastFailure ?? (observation.outcomes.losses > 0 ? .timeout : nil) {
+            self.backends[index].lastFailure = last
+        }
         if observation.failureStreak > 0, let last = observation.lastFailure {
             let earlier: Int = self.backends[index].recentFailures?.count ?? 0
             self.backends[index].recentFailures = (earlier + observation.failureStreak, last)

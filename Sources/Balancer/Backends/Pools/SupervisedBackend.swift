@@ -31,6 +31,8 @@ package struct SupervisedBackend: Sendable {
     var completedCountWhenUnused: Int
     /// The failures since the last success, of any kind and whether or not they can eject the backend.
     @Boxed var recentFailures: (count: Int, last: BackendFailure)?
+    /// The latest failure on this node, which later successes do not clear.
+    @Boxed package var lastFailure: BackendFailure?
 
     // MARK: As of the current snapshot
 

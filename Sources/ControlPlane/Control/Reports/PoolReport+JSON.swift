@@ -64,6 +64,7 @@ extension BackendReport: JSONFieldCodable {
         try json.fieldWithDefault("effective_weight", &effectiveWeight, ifMissing: Double(weight))
         try json.optionalField("weight_reason", &weightReason)
         try json.optionalField("failing", &failing)
+        try json.optionalField("recent_failures", &recentFailures)
         try json.optionalField("drain_reason", &drainReason)
         var standby: Bool? = isStandby ? true : nil
         try json.optionalField("standby", &standby)

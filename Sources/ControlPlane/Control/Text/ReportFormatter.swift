@@ -122,7 +122,7 @@ package enum ReportFormatter {
     /// Describes the reduced weight and the failures of a backend that is up; nil if it has neither.
     private static func degradation(of backend: BackendReport) -> String? {
         let weight: String? = backend.weightReason.map { "effective weight \(backend.effectiveWeight) (\($0))" }
-        let parts: [String] = [weight, backend.failing].compactMap(\.self)
+        let parts: [String] = [weight, backend.recentFailures?.summary ?? backend.failing].compactMap(\.self)
         return backend.state != .up || parts.isEmpty ? nil : parts.joined(separator: "; ")
     }
 

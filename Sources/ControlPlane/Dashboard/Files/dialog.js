@@ -2,7 +2,7 @@
 
 import { History, tile } from "./charts.js";
 import { amount, count, duration, failureShare, make, number, say, setText } from "./parts.js";
-import { reasons } from "./pools.js";
+import { condition, reasons } from "./pools.js";
 
 /** The measures that have a chart, both for the cluster and for a backend. */
 export const MEASURES = {
@@ -114,7 +114,8 @@ export class BackendDialog {
     if (!this.backend) return this.updatePool(pool);
     if (!backend) return setText(this.facts, "This backend has left the pool.");
     const weight = backend.weight === backend.configured_weight ? `weight ${backend.weight}` : `weight ${backend.weight}, configured ${backend.configured_weight}`;
-    setText(this.facts, [backend.state, backend.address, backend.zone && `zone ${backend.zone}`, weight,
+    const effective = backend.effective_weight < backend.weight && `effective weight ${backend.effective_weight}`;
+    setText(this.facts, [condition(backend), backend.address, backend.zone && `zone ${backend.zone}`, weight, effective,
       `${backend.in_flight_here} in flight from this node`].filter(Boolean).join(" · "));
     setText(this.reason, reasons(backend));
     this.reason.classList.toggle("bad", backend.state === "down" && !backend.standby);

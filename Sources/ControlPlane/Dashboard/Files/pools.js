@@ -12,6 +12,18 @@ const COLUMNS = [
 ];
 const COURSE = COLUMNS.findIndex(([, classes]) => classes === "course");
 
+/** Describes the failures that have reduced a backend's weight. */
+function evidence({ percent, last_error: error, traffic_reason: reason }) {
+  return `failed ${percent} % of its recent requests${error ? ` (last: ${error})` : ""}${reason ? `; still gets traffic ${reason}` : ""}`;
+}
+
+/** The state to show, which distinguishes standbys and failing backends. */
+export function condition(backend) {
+  if (backend.standby) return "standby";
+  const isFailing = backend.failing || backend.recent_failures || backend.weight_reason === "failures";
+  return backend.state === "up" && isFailing ? "degraded" : backend.state;
+}
+
 /** Why a backend is not up, and which nodes disagree. */
 export function reasons(backend) {
   const texts = [];
@@ -26,8 +38,8 @@ export function reasons(backend) {
   if (backend.drain_reason) texts.push(`drains itself (${backend.drain_reason})`);
   if (backend.keeps_sessions) texts.push("keeps its sessions");
   if (backend.state === "up" && backend.warmth < 100) texts.push(`warming up: ${backend.warmth} % of its weight`);
-  if (backend.state === "up" && backend.failing) texts.push(backend.failing);
-  if (backend.state === "up" && backend.weight_reason === "failures") texts.push("fails more than the others");
+  if (backend.state === "up" && backend.recent_failures) texts.push(evidence(backend.recent_failures));
+  else if (backend.state === "up" && backend.failing) texts.push(backend.failing);
   if (backend.state === "up" && backend.weight_reason === "response_time") texts.push("responds more slowly than the others");
   for (const { member, state, reason } of (backend.elsewhere ?? []).slice(0, 3)) {
     texts.push(`${state} at ${member}${reason ? `: ${reason}` : ""}`);
@@ -84,9 +96,8 @@ function backendRow(pool, actions) {
     setText(reason, why);
     reason.hidden = !why;
     reason.classList.toggle("bad", backend.state === "down" && !backend.standby);
-    const shown = backend.standby ? "standby" : backend.state;
-    row.dataset.state = shown;
-    sign.update(backend.state === "up" && (backend.failing || backend.weight_reason === "failures") ? "degraded" : shown);
+    row.dataset.state = backend.standby ? "standby" : backend.state;
+    sign.update(condition(backend));
     setText(weighed, weight(backend));
     showTraffic(numbers, backend.traffic, backend.in_flight_here);
     const verb = backend.drain_decision ? "Undrain" : "Drain";

@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Backends
 import Balancing
+import Base
 import Gossip
 import Statistics
 
@@ -30,6 +31,24 @@ extension BackendReport {
         self.configuredWeight = configured.weight
         let inFlight = shared.load.inFlight
         self.inFlight = InFlightCounts(local: inFlight, cluster: inFlight)
+    }
+}
+
+extension FailureReport {
+    init(_ evidence: FailureEvidence, last: BackendFailure?) {
+        self.init()
+        self.percent = max(1, Int(UInt32(clamping: (evidence.failureRate * 100).rounded())))
+        self.lastError = last?.message
+        self.trafficReason =
+            switch evidence.trafficReason {
+            case nil: nil
+            case .probing: "to detect its recovery"
+            case .partlyServing: "because it serves some requests"
+            case .othersSlow: "because the others have become slow"
+            case .othersLosing: "because requests time out at the others"
+            case .othersShedding: "because the others reject requests"
+            case .noHealthyBackend: "because no backend is healthy"
+            }
     }
 }
 

@@ -28,6 +28,7 @@ extension ProxyServer {
         let remoteInFlightByBackend: [Int]
         /// The fraction of its weight that each backend gets during slow start.
         let slowStartFactors: [Double]
+        let evidence: [FailureEvidence?]
         let removedBackends: [RemovedBackend]
         let zones: [ZoneStatus]
         let active: ActiveBackendReport?
@@ -45,6 +46,7 @@ extension ProxyServer {
             self.backends = withBackends ? supervisor.backends : []
             self.removedBackendHealthCheckCounts = supervisor.removedBackendCheckCounts
             self.remoteInFlightByBackend = self.backends.indices.map(supervisor.remoteInFlightCount)
+            self.evidence = self.backends.indices.map(supervisor.failureEvidence)
             self.zones = supervisor.zoneStatuses
             self.active =
                 supervisor.activeStatus.map { ActiveBackendReport($0) }
@@ -305,6 +307,7 @@ extension ProxyServer {
             backend.setWeightFactors(known.rating, slowStart: supervisorState.slowStartFactors[index])
             backend.drainReason = known.selfDrain?.reason
             backend.failing = known.failureDescription
+            backend.recentFailures = supervisorState.evidence[index].map { FailureReport($0, last: known.lastFailure) }
             backend.servesStickySessions = known.keepsStickySessions
             if known.keepsStickySessions { backend.recentStickySessions = sum?.stickySessionCount }
             if known.keepsStickySessions || supervisorState.endsStreams {
