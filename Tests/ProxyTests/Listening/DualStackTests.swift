@@ -12,13 +12,14 @@ import Testing
 @Suite(.sockets, .enabled("needs permission to create a network namespace") { try await V6OnlyNamespace.run {} != nil })
 struct DualStackTests {
     private func acceptsIPv4(_ open: @escaping @Sendable () throws -> CInt) async throws -> Bool {
-        try await V6OnlyNamespace.run {
+        let v6Only: CInt? = try await V6OnlyNamespace.run { () -> CInt in
             let socket = try open()
             defer { close(socket) }
             var (value, size) = (CInt(-1), socklen_t(MemoryLayout<CInt>.size))
             getsockopt(socket, CInt(IPPROTO_IPV6), IPV6_V6ONLY, &value, &size)
             return value
-        } == 0
+        }
+        return v6Only == 0
     }
 
     @Test func tcp_socket_is_dual_stack() async throws {
