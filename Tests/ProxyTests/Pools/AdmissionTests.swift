@@ -4,6 +4,7 @@ import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import EventLoops
 @testable import Health
 @testable import Proxy
 
@@ -118,31 +119,44 @@ import Testing
     @Test func only_tcp_waits_for_the_first_check_in_a_lenient_pool() throws {
         let harness = try ProxyHarness()
         defer { harness.end() }
-        harness.supervisor().hold = .tcp
-        harness.pool.applySnapshot(harness.supervisor().snapshot)
+        let supervisor = harness.supervisor()
+        for index in supervisor.backends.indices {
+            supervisor.backends[index].healthState = BackendHealthConsensus(
+                nodeName: "lb-1",
+                timing: .init(interval: .seconds(86_400), timeout: .seconds(1)),
+                state: .unchecked,
+                isAddedAtRuntime: false,
+                now: supervisor.now()
+            )
+        }
+        supervisor.publishSnapshot()
+        harness.settle()
         #expect(results(harness.pool) == ["lease", "firstCheck", "lease", "lease", "lease"])
+        harness.publish(down: [0])
+        #expect(results(harness.pool) == ["lease", "lease", "lease", "lease", "lease"])
     }
 
-    @Test func an_expired_gate_admits_nobody() throws {
-        let (harness, open) = (try ProxyHarness(", single_active: true, health_check: {path: /}"), try ProxyHarness())
-        defer { for node in [harness, open] { node.end() } }
-        let (all, none) = ([true, true, true], [false, false, false])
-        var gate = ActiveGate()
-        gate.expiresAt = .nanoseconds(1)
-        harness.pool.applySnapshot(
-            PoolSnapshot(
-                backendList: open.pool.backendList,
-                selectionTable: open.pool.snapshot.selectionTable,
-                isUsableByBackend: all,
-                acceptsNewTrafficByBackend: all,
-                isDownByBackend: none,
-                keepsIdleConnectionsByBackend: all,
-                isDrainingByBackend: none,
-                shouldCloseTCPStreamsByBackend: none,
-                activeGate: gate
-            )
-        )
-        #expect(results(harness.pool) == ["switchover", "switchover", "no", "no", "no"])
+    @Test(arguments: [true, false]) func an_expired_gate_admits_nobody(isExpired: Bool) throws {
+        let harness = try ProxyHarness(", single_active: true, health_check: {path: /}")
+        defer { harness.end() }
+        // Admission reads the real clock, so the last step was either at boot or cannot have aged.
+        let (supervisor, now) = (harness.supervisor(), isExpired ? .zero : BootClock.now + .seconds(86_400))
+        let members = ["lb-1", "lb-2"].map { ActiveReport.Member(name: $0, epoch: 0) }
+        var (local, peer) = (ActiveStateMachine(host: "one"), ActiveStateMachine(host: "two"))
+        local.setMembers(local: members[0], others: [members[1]], hosts: [:], now: now)
+        peer.setMembers(local: members[1], others: [members[0]], hosts: [:], now: now)
+        for _ in 0..<5 {
+            var input = supervisor.activeInput
+            input.onlyBackend = supervisor.activeGate?.target
+            for request in local.step([input], now: now, unixMilliseconds: 1) {
+                local.requestEnded(request, response: peer.respond(to: request.report, now: now), now: now)
+            }
+            harness.server.setActiveStatuses(local.pools)
+            harness.settle()
+        }
+        #expect(supervisor.activeGate?.phase == .open)
+        let expected = isExpired ? ["switchover", "switchover", "no", "no", "no"] : Array(repeating: "lease", count: 5)
+        #expect(results(harness.pool) == expected)
     }
 
     @Test(arguments: [EMFILE, EADDRNOTAVAIL, ENETUNREACH], ["127.0.0.1", "[::1]"])

@@ -58,7 +58,7 @@ struct ActiveNetwork {
     /// The links whose last request was lost, and whose next one is not, so that members still reach one another.
     private var lossyLinks: Set<[Int]> = []
 
-    private var now: Duration { .milliseconds(100 * tick) }
+    var now: Duration { .milliseconds(100 * tick) }
 
     /// Creates a node for each element of `hosts`.
     init(hosts: [Int], quorum: Int? = nil, seed: UInt64) {

@@ -160,6 +160,20 @@ struct ActiveScenarioTests {
         #expect(network.writers == ["", "b", "b"] && network.overlaps == 0)
     }
 
+    /// A restart renews both the vote and the pool, and either alone must make the voter wait.
+    @Test(arguments: ["vote", "pool"]) func a_voter_confirms_nothing_for_five_seconds_with_a_new(part: String) {
+        var network = cluster([0, 1, 1, 2], quorum: 2)
+        if part == "vote" { network.stop(1) } else { network.nodes[1].pool = nil }
+        network.advance(1)
+        network.nodes[1].pool = "db"
+        let firstConfirmation = (1...60).first { _ in
+            network.advance(1)
+            var voter = network.nodes[part == "vote" ? 2 : 1].machine
+            return voter.respond(to: network.nodes[0].machine.report, now: network.now).confirmed == ["db"]
+        }
+        #expect([50, 51].contains(firstConfirmation))
+    }
+
     /// Returns a cluster ten seconds into a planned switch, which waits for a session at node 0.
     private func longSwitch(seed: UInt64) -> ActiveNetwork {
         var network = cluster(quorum: 2, seed: seed)
