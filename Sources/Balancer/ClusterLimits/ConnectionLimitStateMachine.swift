@@ -30,6 +30,8 @@ package final class ConnectionLimitStateMachine {
     private var keysBySlots: [ConnectionSlotQuota: UInt64] = [:]
     private var lastSlotClaimID: Int = 0
     private var nextHeartbeatAt: Microseconds = 0
+    /// The limit whose claim is repeated to measure stalls, and when that is due next.
+    private var probe: (limitKey: UInt64, at: Microseconds)?
     private var output = Output()
 
     package init() {}
@@ -37,7 +39,13 @@ package final class ConnectionLimitStateMachine {
     /// When the next packet or heartbeat is due.
     package var nextSendDeadline: Microseconds {
         coordinatorIdentity == nil
-            ? .max : min(nextHeartbeatAt, coordinatorLink.nextPacketDeadline, coordinator?.nextPacketAt ?? .max)
+            ? .max
+            : min(
+                nextHeartbeatAt,
+                probe?.at ?? .max,
+                coordinatorLink.nextPacketDeadline,
+                coordinator?.nextPacketAt ?? .max
+            )
     }
 
     /// The longest round-trip time that this node has measured to a member.
@@ -136,7 +144,9 @@ package final class ConnectionLimitStateMachine {
             )
             coordinator = oldest == local ? ConnectionLimitCoordinator(context: context, now: now) : nil
             (memberSessionID, coordinatorSessionID) = (memberSessionID + 1, 0)
-            coordinatorLink = CoordinatorLink(packetInterval: 0, now: now)
+            // A coordinator with long stalls is declared dead and returns again and again, so its stalls are remembered.
+            coordinatorLink = CoordinatorLink(packetInterval: 0, stalls: coordinatorLink.stalls, now: now)
+            (probe, nextHeartbeatAt) = (nil, max(nextHeartbeatAt, now))
             updateAllLimits { if !isSuccession { $0.dropSlotQuota() } }
         }
         membershipHash = Int(members.reduce(UInt64(0)) { $0 &+ XXH64.hash($1.name, seed: $1.epoch) } >> 32)
@@ -173,6 +183,7 @@ package final class ConnectionLimitStateMachine {
             coordinatorSessionID = message.coordinatorSessionID
             coordinatorLink = CoordinatorLink(
                 packetInterval: coordinatorLink.packetRateLimiter.tokenRefillInterval,
+                stalls: coordinatorLink.stalls,
                 now: coordinatorLink.peerClock.lastEchoedSendTime
             )
             updateAllLimits { limit in
@@ -193,17 +204,42 @@ package final class ConnectionLimitStateMachine {
     /// If the heartbeat interval has elapsed, sends heartbeats, checks for unreachable members and returns true.
     @discardableResult
     package func sendHeartbeatsIfDue(now: Microseconds) -> Bool {
+        sendProbeIfDue(now: now)
         guard now >= nextHeartbeatAt else { return false }
+        if coordinatorIdentity != nil, coordinator == nil {
+            coordinatorLink.recordDelay(since: nextHeartbeatAt, now: now)
+        }
         nextHeartbeatAt = now + LimitTiming.heartbeatInterval
         for limit in limitsByKey.values.filter({ $0.isRemovedFromConfiguration }) {
             if limit.slots.inUse == 0 { removeLimit(key: limit.limitKey) } else { reportUsageToCoordinator(of: limit) }
         }
         guard coordinatorIdentity != nil else { return false }
         updateApproximateLimitReason(now: now)
-        coordinatorLink.scheduleImmediateSend()
-        if coordinator == nil { coordinatorLink.stalls.heartbeat() }
+        coordinatorLink.heartbeat(now: now)
+        reactToStalls(now: now)
         coordinator?.heartbeat(now: now)
         return true
+    }
+
+    /// Reports the limits that stalls have begun or ceased to harm, and probes the link while they might harm any.
+    ///
+    /// Ordinary packets are too few to show each stall, and heartbeats can fall into step with a CPU quota.
+    private func reactToStalls(now: Microseconds) {
+        let stalls: StallMeter = coordinatorLink.stalls
+        let changed: [LocalConnectionLimit] = limitsByKey.values.filter { $0.updateStalling(stalls) }
+        for limit in changed.sorted(by: { $0.slotClaimID < $1.slotClaimID }) {
+            reportUsageToCoordinator(of: limit)
+        }
+        let key: UInt64? = limitsByKey.values.lazy.filter { stalls.recurringDuration / 2 > $0.tolerableStallWait }
+            .map { $0.limitKey }.min()
+        probe = coordinator == nil ? key.map { ($0, probe?.at ?? now) } : nil
+    }
+
+    private func sendProbeIfDue(now: Microseconds) {
+        guard let (key, dueAt) = probe, now >= dueAt else { return }
+        coordinatorLink.recordDelay(since: dueAt, now: now)
+        limitsByKey[key]?.repeatClaim(over: &coordinatorLink)
+        probe = (key, now + coordinatorLink.minStall / 2)
     }
 
     private func updateApproximateLimitReason(now: Microseconds) {

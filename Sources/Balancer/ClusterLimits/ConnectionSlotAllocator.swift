@@ -189,9 +189,7 @@ final class ConnectionSlotAllocator {
     private func reserveSlots(for accounts: [MemberAllocation], limit: Int, now: Microseconds) -> Bool {
         var activeAllocations: [MemberAllocation] = []
         for account in accounts {
-            if now < scarceUntil, account.demand == 0,
-                account.member.link.peerClock.roundTrip > LimitTiming.fastRoundTrip
-            {
+            if now < scarceUntil, account.demand == 0, account.member.isSlowToRespond {
                 account.targetQuota = 0
             } else {
                 activeAllocations.append(account)

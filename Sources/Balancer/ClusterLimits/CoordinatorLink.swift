@@ -16,7 +16,7 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
 
     var peerClock: PeerClockEstimator
     var packetRateLimiter: SendBudget
-    var stalls: StallMeter = StallMeter()
+    private(set) var stalls: StallMeter
     /// Whether all of the peer's connection limit records have been received at least once.
     private(set) var hasReceivedAllPeerRecords: Bool = false
     /// The changes that the peer has not acknowledged, oldest first, including any superseded by a later change to the
@@ -29,11 +29,14 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
     private var receivedChangeVersion: Int = 0
     /// The sequence number of a connection limit update that the peer has yet to acknowledge, and when the wait began.
     private var awaitedAcknowledgment: (version: Int, since: Microseconds)?
+    /// When the first packet with changes was sent after the last acknowledgment.
+    private var unacknowledgedSince: Microseconds?
     private var nextSendAt: Microseconds = 0
     private var retransmitAt: Microseconds = .max
     private var retransmitCount: Int = 0
 
-    init(packetInterval: Microseconds, now: Microseconds) {
+    init(packetInterval: Microseconds, stalls: StallMeter = StallMeter(), now: Microseconds) {
+        self.stalls = stalls
         peerClock = PeerClockEstimator(now: now)
         packetRateLimiter = SendBudget(interval: packetInterval, burst: 32)
     }
@@ -50,6 +53,25 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
     /// Whether the peer is halfway to counting as unreachable.
     func isFaltering(now: Microseconds) -> Bool {
         now - peerClock.lastEchoedSendTime > LimitTiming.unreachableTimeout / 2
+    }
+
+    /// The shortest delay that counts as a stall, which is more than the packet rate limit defers an acknowledgment.
+    var minStall: Microseconds { 20 * max(1_000, packetRateLimiter.tokenRefillInterval) }
+
+    /// Records that something due at `time` has not happened before now.
+    mutating func recordDelay(since time: Microseconds, now: Microseconds) {
+        if now - time > minStall { stalls.record(now - time, now: now) }
+    }
+
+    private mutating func recordAcknowledgmentDelay(now: Microseconds) {
+        if let sentAt = unacknowledgedSince { recordDelay(since: sentAt + peerClock.roundTrip, now: now) }
+    }
+
+    /// Schedules a packet, and updates ``stalls``, including one that has not ended yet.
+    mutating func heartbeat(now: Microseconds) {
+        recordAcknowledgmentDelay(now: now)
+        stalls.update(now: now)
+        scheduleImmediateSend()
     }
 
     mutating func scheduleImmediateSend() { nextSendAt = 0 }
@@ -75,7 +97,7 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
     {
         // A packet that is processed late shows a stall of this node, unless it was only reordered.
         if peerClock.observe(message, now: now) {
-            stalls.record(now - message.sentAtMicroseconds - peerClock.peerToLocalClockOffset)
+            recordDelay(since: message.sentAtMicroseconds + peerClock.peerToLocalClockOffset, now: now)
         }
         acknowledge(min(message.acknowledgedClaimOrGrantSequence, latestChangeVersion), now: now)
         if !message.entries.isEmpty {
@@ -103,10 +125,9 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
         }
         unacknowledgedChanges.removeFirst(count)
         retransmitAt = version < sentChangeVersion ? now + retransmitTimeout : .max
-        if let awaited = awaitedAcknowledgment, version >= awaited.version {
-            stalls.record(now - awaited.since)
-            awaitedAcknowledgment = nil
-        }
+        if let awaited = awaitedAcknowledgment, version >= awaited.version { awaitedAcknowledgment = nil }
+        recordAcknowledgmentDelay(now: now)
+        unacknowledgedSince = nil
     }
 
     private var retransmitTimeout: Microseconds {
@@ -132,6 +153,7 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
             sentChangeVersion = last.version
             retransmitAt = min(retransmitAt, now + retransmitTimeout)
             awaitedAcknowledgment = awaitedAcknowledgment ?? (latestChangeVersion, now)
+            unacknowledgedSince = unacknowledgedSince ?? now
         }
         // Send the remaining changes immediately, unless the peer has left three retransmissions unacknowledged.
         nextSendAt = sentChangeVersion < latestChangeVersion && retransmitCount < 3 ? 0 : .max

@@ -15,6 +15,12 @@ final class LimitCoordinatorMemberSession {
         link = CoordinatorLink(packetInterval: 0, now: now)
     }
 
+    /// Whether the member would be slow to return slots that are reserved for it.
+    var isSlowToRespond: Bool {
+        link.peerClock.roundTrip > LimitTiming.fastRoundTrip
+            || link.stalls.recurringWait > LimitTiming.harmlessStallWait
+    }
+
     /// How far this member's requests may jump the cluster-wide queue to reuse a connection slot that the member has freed.
     ///
     /// A local request gets the slot if it arrived at most this long after the oldest request on another node. Strict

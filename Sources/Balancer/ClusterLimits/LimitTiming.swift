@@ -10,6 +10,8 @@ package enum LimitTiming {
     package static let unreachableTimeout: Microseconds = 800_000
     /// The round-trip time to the coordinator that always counts as fast enough for exact limits.
     static let fastRoundTrip: Microseconds = 5_000
+    /// The mean wait for stalls that always counts as short enough for exact limits.
+    static let harmlessStallWait: Microseconds = 2_500
     /// How long an acknowledgment is delayed so that it can be piggybacked on another packet.
     static let acknowledgmentDelay: Microseconds = 2_000
     /// The maximum cluster size for exact connection limits, beyond which heartbeats would use much of the allowed

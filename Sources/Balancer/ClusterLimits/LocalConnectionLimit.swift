@@ -13,6 +13,8 @@ package final class LocalConnectionLimit {
     package var queuedRequests: (count: Int, firstRank: Microseconds)?
     /// The mean duration of the pool's requests, or 0 if it is unknown.
     package var meanRequestDuration: Microseconds = 0
+    /// The same over a longer time, which is known at lower request rates too.
+    package var smoothedRequestDuration: Microseconds = 0
     /// Whether the connection limit was removed from the configuration.
     ///
     /// It stays registered with the coordinator until its last request ends.
@@ -23,8 +25,8 @@ package final class LocalConnectionLimit {
     private var slotQuota: Int = 0
     private var lastClaim = ConnectionSlotClaim()
 
-    /// Until when the link to the coordinator counts as slow because it has stalled repeatedly.
-    private var stalledUntil: Microseconds = 0
+    /// Whether this node or the coordinator stalls too much for requests of this duration to wait for grants.
+    private var isStalling: Bool = false
 
     init(limitKey: UInt64, slots: ConnectionSlotQuota, maxConnections: Int) {
         (self.limitKey, self.slots, self.maxConnections) = (limitKey, slots, maxConnections)
@@ -50,6 +52,22 @@ package final class LocalConnectionLimit {
     }
 
     func dropSlotQuota() { (slotQuota, grant.mayKeepIdleSlots) = (0, false) }
+
+    /// The mean wait for stalls above which exactness costs too much, because slots are idle for as long when they move.
+    var tolerableStallWait: Microseconds {
+        smoothedRequestDuration > 0 ? max(LimitTiming.harmlessStallWait, smoothedRequestDuration / 20) : .max
+    }
+
+    /// Decides with hysteresis whether stalls rule out grants, and returns whether that has changed.
+    func updateStalling(_ stalls: StallMeter) -> Bool {
+        let wait: Microseconds = isStalling ? 2 * stalls.meanWait : stalls.recurringWait
+        return exchange(&isStalling, with: wait > tolerableStallWait) != isStalling
+    }
+
+    /// Sends the last claim again, only to have it acknowledged.
+    func repeatClaim(over link: inout CoordinatorLink<ConnectionSlotClaim>) {
+        link.send(lastClaim, forLimit: limitKey, priority: .urgent)
+    }
 
     /// Publishes this node's connection quota to the event loops, and reports its usage to the coordinator if needed.
     func publishQuotaAndReportUsage(
@@ -81,15 +99,8 @@ package final class LocalConnectionLimit {
         (claim.id, claim.limit, claim.slotQuota, claim.lastAppliedGrantSequence) = (
             slotClaimID, maxConnections, slotQuota, grant.sequenceNumber
         )
-        // Fewer packets flow without grants, and they may miss the stalls, so the result is kept for a while.
-        let now: Microseconds = link.peerClock.lastEchoedSendTime
-        if meanRequestDuration > 0,
-            link.stalls.typical > max(30 * link.packetRateLimiter.tokenRefillInterval, 30_000, meanRequestDuration / 2)
-        {
-            stalledUntil = now + 10_000_000
-        }
         claim.isCoordinatorRTTTooHigh =
-            now < stalledUntil
+            isStalling
             || isCoordinatorLinkTooSlow(
                 roundTrip: link.peerClock.roundTrip,
                 packetInterval: link.packetRateLimiter.tokenRefillInterval

@@ -15,4 +15,17 @@ import Testing
         holdTime.sample([load], now: 3_000_000)
         #expect(holdTime.meanHoldTime == mean)
     }
+
+    @Test func a_low_request_rate_gives_only_a_smoothed_hold_time() {
+        var holdTime = ConnectionSlotHoldTimeMeter()
+        let load = BackendLoad()
+        for second in 1...9 {
+            load.incrementInFlight()
+            load.recordCompletion(nanoseconds: 1_000_000, isFailure: false)
+            holdTime.sample([load], now: second * 1_000_000)
+        }
+        #expect(holdTime.meanHoldTime == 0 && abs(holdTime.smoothedHoldTime - 1_000) <= 1)
+        for second in 10...20 { holdTime.sample([load], now: second * 1_000_000) }
+        #expect(holdTime.smoothedHoldTime == 0)
+    }
 }

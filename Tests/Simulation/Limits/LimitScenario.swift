@@ -11,6 +11,15 @@ struct LimitScenario {
         case oneWayLoss
     }
 
+    struct Stalls {
+        var stopped = 0.08
+        var running = 0.02
+        /// The fraction by which each of these times varies in both directions.
+        var jitter = 0.0
+        var start = 0.5
+        var count = Int.max
+    }
+
     var seed: UInt64 = 1
     var nodes = 3
     var backends = 4
@@ -30,8 +39,11 @@ struct LimitScenario {
     var faultDuration = 2.0
     /// The round trip between the last node and the others, if it is in another region.
     var farRoundTrip: Double?
-    /// The node that runs for only 20 ms in every 100 ms.
+    /// The node that stalls, and gets its part of the requests nevertheless.
     var throttledNode: Int?
+    var stalls = Stalls()
+    /// A node that gets no requests.
+    var idleNode: Int?
     /// Whether the last node's packets to the coordinator are lost, while the others still relay its load reports.
     var hasBrokenLink = false
     /// The time until which only the last node gets requests.

@@ -28,6 +28,8 @@ final class LimitSimulation {
     private(set) var fallbacks: Set<InexactConnectionLimitReason> = []
     private let scenario: LimitScenario
     private var random: FastRandomGenerator
+    /// Draws the stalls and the node of each request, which must not depend on the number of packets.
+    private var schedule: FastRandomGenerator
     private let clock = SimulatedClock()
     private var now: Double { clock.now }
     private var isBlocked: (_ from: Int, _ to: Int) -> Bool = { _, _ in false }
@@ -36,9 +38,12 @@ final class LimitSimulation {
     /// Runs the scenario until its queues have had time to empty.
     init(_ scenario: LimitScenario, drainTime: Double = 10) {
         (self.scenario, random) = (scenario, FastRandomGenerator(seed: scenario.seed))
+        schedule = FastRandomGenerator(seed: scenario.seed &+ 1 << 32)
         nodes = (0..<scenario.nodes).map { LimitedNode(index: $0, epoch: 1_000 + UInt64($0), scenario: scenario) }
         if scenario.isIndependent { isBlocked = { $0 != $1 } }
-        if let index = scenario.throttledNode { after(0.5) { self.throttle(self.nodes[index]) } }
+        if let index = scenario.throttledNode {
+            after(scenario.stalls.start) { self.throttle(self.nodes[index], count: scenario.stalls.count) }
+        }
         for node in nodes { start(node) }
         // The arrivals have their own generator, so that they are the same for any number of nodes.
         var (traffic, time) = (FastRandomGenerator(seed: ~scenario.seed), Self.trafficStart)
@@ -84,14 +89,17 @@ final class LimitSimulation {
     }
 
     private func arrive(_ request: LimitedNode.Request) {
-        var accepting = nodes.filter { $0.isRunning && $0.isAccepting && now >= $0.pausedUntil }
+        var accepting = nodes.filter {
+            $0.isRunning && $0.isAccepting && $0.index != scenario.idleNode
+                && (now >= $0.pausedUntil || $0.index == scenario.throttledNode)
+        }
         if scenario.isUrgentTrafficApart { accepting.removeAll { ($0 === nodes.last) != request.isUrgent } }
         let node = accepting[
-            random.unit() < scenario.skew || now < scenario.headStart
-                ? accepting.count - 1 : random.nextIntBelow(accepting.count)
+            schedule.unit() < scenario.skew || now < scenario.headStart
+                ? accepting.count - 1 : schedule.nextIntBelow(accepting.count)
         ]
         node.enqueue(request)
-        step(node)
+        if now >= node.pausedUntil { step(node) } else { after(0, on: node) {} }
     }
 
     private func step(_ node: LimitedNode) {
@@ -186,9 +194,11 @@ final class LimitSimulation {
 
     // MARK: Faults
 
-    private func throttle(_ node: LimitedNode) {
-        node.pausedUntil = now + 0.08
-        after(0.1) { self.throttle(node) }
+    private func throttle(_ node: LimitedNode, count: Int) {
+        guard count > 0 else { return }
+        func vary(_ time: Double) -> Double { time * (1 + scenario.stalls.jitter * (2 * schedule.unit() - 1)) }
+        node.pausedUntil = now + vary(scenario.stalls.stopped)
+        after(node.pausedUntil - now + vary(scenario.stalls.running)) { self.throttle(node, count: count - 1) }
     }
 
     private func inject(_ fault: LimitScenario.Fault) {

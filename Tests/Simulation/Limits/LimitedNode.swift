@@ -17,6 +17,8 @@ final class LimitedNode {
     var limits: [LocalConnectionLimit] = []
     /// The waiting requests in order of rank.
     var queue: [Request] = []
+    /// The requests whose clients have left the queue.
+    var abandoned: [Request] = []
     var members: [MemberIdentity] = []
     var reports: [Int: (at: Double, counts: [Int], isSaturated: Bool)] = [:]
     var saturatedUntil = 0.0
@@ -41,7 +43,8 @@ final class LimitedNode {
                 slots: ConnectionSlotQuota()
             )
         }
-        for limit in limits { limit.meanRequestDuration = Int(scenario.requestDuration * 1e6) }
+        let duration = index == scenario.idleNode ? 0 : Int(scenario.requestDuration * 1e6)
+        for limit in limits { (limit.meanRequestDuration, limit.smoothedRequestDuration) = (duration, duration) }
     }
 
     var counts: [Int] { limits.map(\.slots.inUse) }
@@ -75,7 +78,7 @@ final class LimitedNode {
                 queue.indices.contains($0) && now - queue[$0].arrival > scenario.patience
             })
         {
-            queue.remove(at: index)
+            abandoned.append(queue.remove(at: index))
         }
         for position in queue.indices {
             let request = queue[position]

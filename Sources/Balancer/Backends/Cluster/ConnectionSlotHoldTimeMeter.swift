@@ -20,6 +20,11 @@ struct ConnectionSlotHoldTimeMeter {
     /// The total time that requests have spent in flight during the current measurement window.
     private var totalHoldTimeInWindow: Microseconds = 0
     private var sampledAt: Microseconds = 0
+    /// The sums of all windows, each of which counts a fifth less than the next.
+    private var decayed: (holdTime: Double, count: Double) = (0, 0)
+
+    /// The mean hold time of about the last ten seconds, or 0 if they had fewer than three requests.
+    var smoothedHoldTime: Microseconds { self.decayed.count < 3 ? 0 : Int(self.decayed.holdTime / self.decayed.count) }
 
     /// Starts a new measurement window, because the pool's backend list changed and its request totals are no longer
     /// comparable.
@@ -34,9 +39,9 @@ struct ConnectionSlotHoldTimeMeter {
         let nanoseconds: Int = totals.reduce(0) { $0 &+ $1.totalNanoseconds }
         if let start = self.totalsAtWindowStart {
             let count: Int = successes &- start.successes
-            self.meanHoldTime =
-                count < Self.minRequestsPerWindow
-                ? 0 : max(self.totalHoldTimeInWindow, (nanoseconds &- start.nanoseconds) / 1_000) / count
+            let holdTime: Microseconds = max(self.totalHoldTimeInWindow, (nanoseconds &- start.nanoseconds) / 1_000)
+            self.meanHoldTime = count < Self.minRequestsPerWindow ? 0 : holdTime / count
+            self.decayed = (0.8 * self.decayed.holdTime + Double(holdTime), 0.8 * self.decayed.count + Double(count))
         }
         (self.totalsAtWindowStart, self.totalHoldTimeInWindow) = ((now, successes, nanoseconds), 0)
     }

@@ -197,6 +197,7 @@ final class LimitEnforcer: @unchecked Sendable {
             let waiterCount: Int = max(1, others + (sessions[limit.limitKey] ?? 0))
             limit.queuedRequests = ranks[limit.limitKey].map { (waiterCount, $0) }
             limit.meanRequestDuration = pool.holdTime.meanHoldTime
+            limit.smoothedRequestDuration = pool.holdTime.smoothedHoldTime
             self.stateMachine.reportUsageToCoordinator(of: limit)
         }
     }
