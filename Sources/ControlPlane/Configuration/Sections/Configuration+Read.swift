@@ -44,7 +44,6 @@ extension Configuration {
         let maps = readMaps(section, usedBy: listeners.flatMap(\.listener.routes))
         checkRouting(section, listeners: listeners, pools: pools, maps: maps, admin: written)
         checkStickySessionKeyFiles(section, pools: pools, cluster: cluster)
-        SharedCookies.link(&pools)
         SharedCookies.check(pools, listeners: listeners.map(\.listener), at: section.field("pools"))
         checkQuorums(section, pools: pools)
         Route.OIDC.reportConflicts(in: listeners, cluster: cluster)
@@ -119,11 +118,15 @@ extension Configuration {
     }
 
     private static func readPools(_ section: ConfigurationSection) -> [Pool] {
-        (section.field("pools")?.namedEntries("pools", limit: maxStaticPools) ?? []).map { entry in
+        let entries: [ConfigurationMappingEntry] =
+            section.field("pools")?.namedEntries("pools", limit: maxStaticPools) ?? []
+        var pools: [Pool] = entries.map { entry in
             var pool = Pool.read(entry)
             pool.isFromRollout = entry.field.rolloutFiles != nil
             return pool
         }
+        SharedCookies.link(&pools)
+        return pools
     }
 
     /// Reports quorums that a node without a cluster can never reach.
