@@ -54,7 +54,7 @@ struct StickyCookieTests {
             admin: {address: "127.0.0.1:0"}
             pools:
               main: {backends: [\(sticky.list())], sticky: {cookie: {name: id}}}
-              other: {backends: [\(sticky.list())], sticky: {cookie: {name: id}}}
+              other: {backends: ["\(sticky.backends[0].address)"], sticky: {cookie: {name: id}}}
             """
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
             let good = try #require(try node.get().cookie("id"))
