@@ -17,8 +17,12 @@ package struct ImportDiagnostic: Hashable, Sendable {
         case denied
         /// The directive is unsupported, so requests that depend on it get a 501 response.
         case returns501
+        /// A listener, route or pool can no longer serve its clients, for another reason.
+        case broken
         /// A referenced file is missing on this host.
         case fileMissing
+        /// The site breaks in some deployments, which the source configuration does not reveal.
+        case mayBreak
         /// The directive is not imported.
         case notImported
         /// The directive is imported, but behaves differently.
@@ -39,7 +43,7 @@ package struct ImportDiagnostic: Hashable, Sendable {
     /// A message that tells the user how to fix the problem, or how Apus behaves differently.
     package var advice: String
 
-    /// Whether a route or pool is closed or lacks a file, as opposed to a difference in tuning.
+    /// Whether a route or pool is closed, cannot serve or lacks a file, as opposed to a difference in tuning.
     package var needsAction: Bool { severity <= .fileMissing }
 
     /// The advice for an unknown directive whose name does not suggest access control.
@@ -169,7 +173,9 @@ extension ImportDiagnostic.Severity {
         switch self {
         case .denied: "now denied"
         case .returns501: "now returns 501"
+        case .broken: "no longer served"
         case .fileMissing: "file missing"
+        case .mayBreak: "may break"
         case .notImported: "not imported"
         case .changed: "different"
         case .unneeded: "not needed"

@@ -23,7 +23,10 @@ struct ImportCommand: ParsableCommand {
     @Option(name: .customLong("from"), help: "The input format: nginx, haproxy or envoy (default: detected).")
     var product: ImportSourceFormat?
 
-    @Flag(name: .customLong("strict"), help: "Exit with 1 if a route or pool had to be closed, or a file is missing.")
+    @Flag(
+        name: .customLong("strict"),
+        help: "Exit with 1 if a route or pool can no longer serve, or a file is missing."
+    )
     var isStrict: Bool = false
 
     func run() throws {

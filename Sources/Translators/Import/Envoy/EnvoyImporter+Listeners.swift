@@ -6,7 +6,7 @@ extension EnvoyImporter {
     func readListener(_ document: YAMLDocument) {
         guard let address = Self.parseAddress(document["address"]) else {
             diagnostics.add(
-                .notImported,
+                .broken,
                 "listener",
                 at: filePosition(ofLine: document.line),
                 "no supported listen address"
@@ -18,7 +18,12 @@ extension EnvoyImporter {
         if isUDP {
             let advice = "skipped: add a listener with protocol: udp, or set http3: true on the TLS listener"
             comments.append(
-                diagnostics.add(.notImported, "listener for UDP", at: filePosition(ofLine: document.line), advice)
+                diagnostics.add(
+                    document["filter_chains"] == nil ? .broken : .notImported,
+                    "listener for UDP",
+                    at: filePosition(ofLine: document.line),
+                    advice
+                )
             )
         }
         guard !isUDP, document["bind_to_port"]?.text != "false" else {
@@ -339,7 +344,7 @@ extension EnvoyImporter {
         case .unneeded(let why):
             diagnostics.add(.unneeded, text, at: filePosition(ofLine: filter.line), why)
             return []
-        case .byArguments, .changed, .returns501: return []
+        case .byArguments, .changed, .returns501, .broken: return []
         case .denied(let advice):
             return denyAllSteps(replacing: filter, advice: advice)
         case .notImported(let advice):

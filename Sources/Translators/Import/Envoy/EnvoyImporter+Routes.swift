@@ -75,7 +75,8 @@ extension EnvoyImporter {
         } else if let action = document["route"] {
             route = self.readRouteAction(action, virtualHost: virtualHost, match: document["match"], into: &route)
         } else {
-            route = .responding(withStatus: 501)
+            let position: FilePosition = filePosition(ofLine: document.line)
+            route = .notImplemented(diagnostics.add(.returns501, "route", at: position, "unsupported action"))
         }
         // The last header mutation wins. By default Envoy applies those of the route configuration last.
         let isInnerLast = routeConfig["most_specific_header_mutations_wins"]?.isTrue ?? false

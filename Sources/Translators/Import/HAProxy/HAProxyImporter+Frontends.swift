@@ -66,7 +66,7 @@ extension HAProxyImporter {
         }
         if binds.isEmpty {
             diagnostics.add(
-                .notImported,
+                .broken,
                 "\(section.kind) \(section.name)",
                 at: section.position,
                 "no supported listen address"
@@ -79,7 +79,7 @@ extension HAProxyImporter {
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
             let advice =
                 isQUIC ? DirectiveValueConverter.http3Advice : "the address must have a port or be a Unix socket"
-            diagnostics.add(isQUIC ? .changed : .notImported, line.text, at: line.position, advice)
+            diagnostics.add(isQUIC ? .changed : .broken, line.text, at: line.position, advice)
         }
     }
 

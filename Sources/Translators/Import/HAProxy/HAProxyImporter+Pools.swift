@@ -46,7 +46,7 @@ extension HAProxyImporter {
             $0.valuelessOptions.contains("ssl") != servers[0].valuelessOptions.contains("ssl")
         }) {
             let advice = "a pool cannot mix TLS and plaintext backends: move this server to a separate pool"
-            pool.comments.append(diagnostics.add(.changed, other.line.text, at: other.line.position, advice))
+            pool.comments.append(diagnostics.add(.broken, other.line.text, at: other.line.position, advice))
         }
         readPassiveHealth(servers, &pool)
         if !readTrackedCheck(section, among: sections, &servers, &pool) { readHealthCheck(section, &servers, &pool) }

@@ -1,10 +1,11 @@
 // Finds the lines that have an effect in HAProxy but that no translation consumed.
 
 extension HAProxySection {
-    /// The prefixes of keywords that apply to the whole file, or have no effect until another line uses them.
+    /// The prefixes of keywords that apply to the whole file, are built into Apus, or have no effect until another line uses them.
     private static let dependentPrefixes: [String] = [
         "acl", "mode", "no", "log", "option httplog", "option tcplog", "option forwardfor", "ca-base", "crt-base",
         "hash-", "compression type", "stick store-request", "tcp-request inspect-delay", "stats ", "default-server",
+        "redispatch", "option http-use-htx", "prealloc-fd",
     ]
     /// The prefixes of actions that only store values for other rules.
     private static let storingActions: [String] = ["set-var", "unset-var", "track-sc", "sc-"]

@@ -37,8 +37,13 @@ struct InvalidSettingRemover {
         }
     }
 
-    private func reportAndMakeComment(for error: ConfigurationError) -> String {
-        diagnostics.add(.notImported, error.keyPath, at: FilePosition(file: firstInputFile, line: 1), error.message)
+    private func reportAndMakeComment(for error: ConfigurationError, breaks: Bool = false) -> String {
+        diagnostics.add(
+            breaks ? .broken : .notImported,
+            error.keyPath,
+            at: FilePosition(file: firstInputFile, line: 1),
+            error.message
+        )
     }
 
     private func removeSetting(causing error: ConfigurationError, from config: inout ImportedConfig) {
@@ -49,7 +54,7 @@ struct InvalidSettingRemover {
             guard rest == "address" else {
                 return removeSetting(causing: error, at: rest, from: &config.listeners[index])
             }
-            config.comments.append(reportAndMakeComment(for: error))
+            config.comments.append(reportAndMakeComment(for: error, breaks: true))
             config.listeners.remove(at: index)
             return
         }
@@ -83,10 +88,12 @@ struct InvalidSettingRemover {
             let index = Int(settingPath[settingPath.index(settingPath.startIndex, offsetBy: 7)..<end]),
             listener.routes.indices.contains(index)
         else {
-            listener.comments.append(reportAndMakeComment(for: error))
-            if settingPath.hasPrefix("tls.client_certificates")
+            let losesClientCA: Bool =
+                settingPath.hasPrefix("tls.client_certificates")
                 || settingPath == "tls" && listener.settings["tls.client_certificates"] != nil
-            {
+            let losesAuth: Bool = Self.authSettingNames.contains(where: settingPath.hasPrefix)
+            listener.comments.append(reportAndMakeComment(for: error, breaks: losesClientCA || losesAuth))
+            if losesClientCA {
                 listener.routes = listener.kind == .http ? [.responding(withStatus: 403)] : []
             }
             let tls = listener.settings["tls"]
@@ -113,11 +120,18 @@ struct InvalidSettingRemover {
             return removeSetting(causing: error, key: key, ofRouteAt: index, from: &listener.routes)
         }
         var route = listener.routes[index]
+        let losesAction: Bool = ["pool", "redirect", "respond", "files"].contains(where: key.hasPrefix)
+        let breaks: Bool = losesAction || (Self.authSettingNames + ["rewrite.path"]).contains(where: key.hasPrefix)
         let comment =
             route.origin.map {
-                diagnostics.add(.notImported, $0.directive, at: $0.position, "\(key): \(error.message)")
+                diagnostics.add(
+                    breaks ? .broken : .notImported,
+                    $0.directive,
+                    at: $0.position,
+                    "\(key): \(error.message)"
+                )
             }
-            ?? self.reportAndMakeComment(for: error)
+            ?? self.reportAndMakeComment(for: error, breaks: breaks)
         if key.isEmpty {
             // The error concerns the route as a whole. Keep a deny route, without its `match`, so that it fails closed.
             // Drop any other route, because only the operator knows where its requests should go.
@@ -127,7 +141,7 @@ struct InvalidSettingRemover {
                 return
             }
             route.match.removeCondition(at: key)
-        } else if ["pool", "pools", "redirect", "respond", "files"].contains(where: key.hasPrefix) {
+        } else if losesAction {
             route.actionSettings = ImportedRoute.responding(withStatus: 501).actionSettings
             route.settings = Settings()
         } else {

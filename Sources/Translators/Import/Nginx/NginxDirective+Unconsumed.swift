@@ -24,7 +24,8 @@ extension NginxDirective {
         "map", "geo", "split_clients", "match", "log_format", "valid_referers", "internal", "satisfy", "real_ip_",
         "auth_basic_", "auth_jwt_", "auth_request_", "limit_req_", "limit_conn_", "gzip_", "ssl", "proxy_ssl_",
         "grpc_ssl_",
-        "root", "alias", "index", "autoindex", "types", "default_type", "etag", "zstd_static", "charset_",
+        "root", "alias", "index", "autoindex", "types", "default_type", "etag", "zstd_static", "charset_", "http2",
+        "ntlm",
     ]
 
     /// Whether the directive sets a value that routes cannot override in Apus.

@@ -69,7 +69,7 @@ extension NginxImporter {
                     let pool = findOrCreatePool(for: target, in: scope, streamVariant: variant)
                 else {
                     diagnostics.add(
-                        .notImported,
+                        .broken,
                         directive.text,
                         at: directive.position,
                         "unsupported target: list the backends in pools and add a route for each pool"

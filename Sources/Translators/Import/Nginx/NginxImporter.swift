@@ -66,7 +66,7 @@ final class NginxImporter {
         for mail in main where mail.name == "mail" {
             importedConfig.comments.append(
                 diagnostics.add(
-                    .notImported,
+                    .broken,
                     "mail",
                     at: mail.position,
                     "Apus has no mail proxy: add a listener with protocol: tcp for each port"
@@ -98,7 +98,7 @@ final class NginxImporter {
     private func reportMisplacedDirectives(in httpBlock: [NginxDirective]) {
         func report(_ directive: NginxDirective, _ advice: String) {
             importedConfig.comments.append(
-                diagnostics.add(.notImported, directive.text, at: directive.position, advice)
+                diagnostics.add(.broken, directive.text, at: directive.position, advice)
             )
         }
         for directive in httpBlock where Self.topLevelBlocks.contains(directive.name) {

@@ -22,6 +22,8 @@ enum DirectiveImportRule: Sendable {
     ///
     /// The string tells the user how to fix it.
     case returns501(String)
+    /// The directive is not imported, and its routes cannot serve without it; the string is the remedy.
+    case broken(String)
     /// The directive is an unsupported access restriction, so affected requests are denied.
     ///
     /// The string is the remedy.
@@ -57,6 +59,8 @@ enum DirectiveImportRule: Sendable {
             ImportDiagnostic(severity: .notImported, position: position, directive: directive, advice: advice)
         case .returns501(let advice):
             ImportDiagnostic(severity: .returns501, position: position, directive: directive, advice: advice)
+        case .broken(let advice):
+            ImportDiagnostic(severity: .broken, position: position, directive: directive, advice: advice)
         case .denied(let advice):
             ImportDiagnostic(severity: .denied, position: position, directive: directive, advice: advice)
         case nil:

@@ -171,7 +171,7 @@ enum EnvoyFieldTable {
         "tcp_proxy.max_connect_attempts": .notImported("set retries.attempts for the pool"),
         "provider.from_headers": .changed("Authorization is the only header that Apus checks for a JWT"),
         "provider.forward_payload_header": .notImported("Apus does not send this header: set jwt.claim_headers"),
-        "bootstrap.dynamic_resources": .notImported(xdsAdvice), "http_connection_manager.rds": .returns501(xdsAdvice),
+        "bootstrap.dynamic_resources": .broken(xdsAdvice), "http_connection_manager.rds": .returns501(xdsAdvice),
         "http_connection_manager.scoped_routes": .returns501(xdsAdvice),
         "cluster.eds_cluster_config": .notImported(xdsAdvice),
         "bootstrap.tracing": .notImported(tracingAdvice),

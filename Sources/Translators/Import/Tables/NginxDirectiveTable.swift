@@ -160,7 +160,7 @@ enum NginxDirectiveTable {
         ),
         "hash": .handled, "sticky": .handled, "include": .handled,
         "queue": .mappedKey(.pool, "queue.limit", .integer),
-        "ntlm": .changed("Apus always pins an NTLM-authenticated backend connection to its client"),
+        "ntlm": .handled,
         "resolver": .handled, "resolver_timeout": .handled,
         "max_fails": .notImported("move max_fails to each server line and import again"),
         "check": .notImported("add a health_check for the pool"),
