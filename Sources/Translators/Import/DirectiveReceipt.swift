@@ -11,16 +11,27 @@ final class DirectiveReceipt: Hashable {
     func consume() { isConsumed = true }
 }
 
+/// A directive or field, or some of its arguments, that no translation consumed.
+struct UnreadInput {
+    var source: ImportedRoute.SourceDirective
+    /// The unread arguments, or nil for the whole directive.
+    var arguments: [String]?
+}
+
 extension ImportDiagnosticCollector {
-    /// Reports the directives that nothing consumed, unless they already have a diagnostic.
-    func reportUnconsumed(_ directives: [ImportedRoute.SourceDirective]) {
+    /// Reports the unread input of any importer, unless another diagnostic covers it.
+    func report(unread inputs: [UnreadInput]) {
         let known: [FilePosition: [ImportDiagnostic]] = Dictionary(grouping: recordedDiagnostics, by: \.position)
         let advice: String =
             "has no effect here after the import: if you need it, configure the listener, route or pool"
-        for source in directives {
-            let name: Substring = source.directive.prefix { $0 != " " }
-            if known[source.position, default: []].contains(where: { $0.directive.contains(name) }) { continue }
-            add(.notImported, source.directive, at: source.position, advice)
+        for input in inputs where input.arguments != [] {
+            let name: Substring = input.source.directive.prefix { $0 != " " }
+            let isCovered: Bool = known[input.source.position, default: []].contains {
+                $0.directive.contains(name) && (input.arguments == nil || ![.changed, .mayBreak].contains($0.severity))
+            }
+            if isCovered { continue }
+            let prefix: String = input.arguments.map { $0.joined(separator: " ") + " of " } ?? ""
+            add(.notImported, prefix + input.source.directive, at: input.source.position, advice)
         }
     }
 }

@@ -153,8 +153,9 @@ extension [ImportDiagnostic] {
 }
 
 extension ImportDiagnostic {
-    /// The directive's name, without its arguments.
+    /// The directive's name without its arguments, or the whole text if that names an option.
     fileprivate var directiveName: String {
+        if directive.contains(" of ") { return directive }
         let words = directive.split(separator: " ")
         let count = words.first.map { HAProxyKeywordTable.twoWordKeywordPrefixes.contains(String($0)) } ?? false ? 2 : 1
         return words.prefix(count).joined(separator: " ")

@@ -9,8 +9,8 @@ extension EnvoyImporter {
     /// all requests.
     func readAuthFilter(
         _ name: String,
-        _ filter: YAMLDocument,
-        _ config: YAMLDocument?,
+        _ filter: EnvoyValue,
+        _ config: EnvoyValue?,
         _ listener: inout ImportedConfig.Listener
     ) -> [RoutingTreeNode] {
         let hasAuth =
@@ -38,14 +38,14 @@ extension EnvoyImporter {
 
     /// Returns routing steps that deny clients whose certificates the Apus listener accepts but this Envoy filter chain would not.
     func clientCertificateDenySteps(
-        for chain: YAMLDocument,
-        among chains: [YAMLDocument],
+        for chain: EnvoyValue,
+        among chains: [EnvoyValue],
         _ listener: inout ImportedConfig.Listener
     ) -> [RoutingTreeNode] {
-        func clientValidationContext(_ chain: YAMLDocument) -> YAMLDocument? {
+        func clientValidationContext(_ chain: EnvoyValue) -> EnvoyValue? {
             chain.tlsContext?["common_tls_context"].flatMap(validationContext)
         }
-        func requiresClientCertificate(_ chain: YAMLDocument) -> Bool {
+        func requiresClientCertificate(_ chain: EnvoyValue) -> Bool {
             chain.tlsContext?["require_client_certificate"]?.isTrue ?? false
         }
         func denySteps(_ text: String, _ line: Int, _ advice: String) -> [RoutingTreeNode] {
@@ -91,8 +91,8 @@ extension EnvoyImporter {
 
     /// Imports `basic_auth`, whose users are in a file or inline.
     private func readBasicAuth(
-        _ filter: YAMLDocument,
-        _ config: YAMLDocument?,
+        _ filter: EnvoyValue,
+        _ config: EnvoyValue?,
         _ listener: inout ImportedConfig.Listener
     ) -> [RoutingTreeNode] {
         let users = config?["users"]
@@ -117,8 +117,8 @@ extension EnvoyImporter {
     /// Envoy sends the client's method and path as those of the auth request, whereas Apus sends them in headers that
     /// an unknown service may ignore.
     private func readExtAuthz(
-        _ filter: YAMLDocument,
-        _ config: YAMLDocument?,
+        _ filter: EnvoyValue,
+        _ config: EnvoyValue?,
         _ listener: inout ImportedConfig.Listener
     ) -> [RoutingTreeNode] {
         let service = config?["http_service"]
@@ -163,7 +163,7 @@ extension EnvoyImporter {
     ]
 
     /// Whether a virtual host or route disables the listener's authentication.
-    func isAuthDisabled(_ routeAndAncestors: [YAMLDocument], _ listener: ImportedConfig.Listener) -> Bool {
+    func isAuthDisabled(_ routeAndAncestors: [EnvoyValue], _ listener: ImportedConfig.Listener) -> Bool {
         let guards = [("basic_auth", "basic_auth"), ("forward_auth", "ext_authz")]
         return guards.contains { key, filter in
             listener.settings[key] != nil
@@ -174,7 +174,8 @@ extension EnvoyImporter {
     }
 
     /// Replaces an unsupported filter with a step that denies all requests.
-    func denyAllSteps(replacing unsupportedFilter: YAMLDocument, advice: String) -> [RoutingTreeNode] {
+    func denyAllSteps(replacing unsupportedFilter: EnvoyValue, advice: String) -> [RoutingTreeNode] {
+        unsupportedFilter.consumeAll()
         let text = unsupportedFilter["name"]?.text ?? "filter"
         return [
             .route(

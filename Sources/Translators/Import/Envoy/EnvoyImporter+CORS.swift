@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// Converts an Envoy CORS policy to the `cors` setting, or nil if Apus can express none of its origins.
-    func corsSetting(_ policy: YAMLDocument) -> Setting? {
+    func corsSetting(_ policy: EnvoyValue) -> Setting? {
         var origins: [String] = []
         for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
             let found = self.corsOrigins(of: match)
@@ -41,7 +41,7 @@ extension EnvoyImporter {
     /// Converts an Envoy origin matcher to `cors.origins` entries.
     ///
     /// Empty if they would allow additional origins.
-    private func corsOrigins(of match: YAMLDocument) -> [String] {
+    private func corsOrigins(of match: EnvoyValue) -> [String] {
         if let exact = (match["exact"] ?? match).text { return [exact] }
         if let prefix = match["prefix"]?.text {
             // Envoy allows all origins if the matcher matches the string `*`.

@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// Imports an Envoy cluster as a pool, tolerating missing fields.
-    func readCluster(_ cluster: YAMLDocument) {
+    func readCluster(_ cluster: EnvoyValue) {
         let index = importedConfig.findOrAddPool(named: NameSanitizer.sanitize(cluster["name"]?.text ?? "web"))
         var pool = importedConfig.pools[index]
         pool.comments = reportUnsupportedFields(in: cluster, messageType: "cluster")
@@ -22,7 +22,7 @@ extension EnvoyImporter {
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         let checks = cluster["health_checks"]?.elements ?? []
         pool.settings["health_check"] = checks.first.map { healthCheckSetting($0, of: cluster) }
-        let endpoints: [YAMLDocument] = (cluster["load_assignment", "endpoints"]?.elements ?? []).flatMap {
+        let endpoints: [EnvoyValue] = (cluster["load_assignment", "endpoints"]?.elements ?? []).flatMap {
             $0["lb_endpoints"]?.elements ?? []
         }
         if let check = checks.first,
@@ -61,7 +61,7 @@ extension EnvoyImporter {
         importedConfig.pools[index] = pool
     }
 
-    private func readPanicThreshold(_ cluster: YAMLDocument, _ pool: inout ImportedConfig.Pool) {
+    private func readPanicThreshold(_ cluster: EnvoyValue, _ pool: inout ImportedConfig.Pool) {
         // Envoy's panic threshold is a percentage of healthy hosts, 50 by default.
         let healthy = cluster["common_lb_config", "healthy_panic_threshold", "value"]?.text.flatMap(Double.init)
         if let healthy, !(0.0...100.0).contains(healthy) {
@@ -86,7 +86,7 @@ extension EnvoyImporter {
     /// Imports the DNS servers and refresh interval.
     ///
     /// A node has one resolver for all pools.
-    func readDNSResolver(from document: YAMLDocument) {
+    func readDNSResolver(from document: EnvoyValue) {
         let resolvers =
             document["typed_dns_resolver_config", "typed_config", "resolvers"]
             ?? document["dns_resolution_config", "resolvers"] ?? document["dns_resolvers"]
@@ -102,13 +102,13 @@ extension EnvoyImporter {
         }
     }
 
-    private func usesHTTP2(_ cluster: YAMLDocument) -> Bool {
+    private func usesHTTP2(_ cluster: EnvoyValue) -> Bool {
         if cluster["http2_protocol_options"] != nil { return true }
         let options = cluster["typed_extension_protocol_options"]?.entries.map(\.document) ?? []
         return options.contains { $0["explicit_http_config", "http2_protocol_options"] != nil }
     }
 
-    private func backendSettings(_ cluster: YAMLDocument) -> [Setting] {
+    private func backendSettings(_ cluster: EnvoyValue) -> [Setting] {
         let isLogicalDNS = cluster["type"]?.text?.uppercased() == "LOGICAL_DNS"
         var backends: [Setting] = []
         for group in cluster["load_assignment", "endpoints"]?.elements ?? [] {
@@ -131,7 +131,7 @@ extension EnvoyImporter {
 
     // MARK: Health
 
-    private func healthCheckSetting(_ check: YAMLDocument, of cluster: YAMLDocument) -> Setting {
+    private func healthCheckSetting(_ check: EnvoyValue, of cluster: EnvoyValue) -> Setting {
         var settings = Settings()
         if let http = check["http_health_check"] {
             settings["method"] = http["method"]?.text.flatMap { $0 == "GET" ? nil : .text($0) }
@@ -165,7 +165,7 @@ extension EnvoyImporter {
         return .mapping(settings)
     }
 
-    private static func passiveHealthSetting(_ detection: YAMLDocument) -> Setting? {
+    private static func passiveHealthSetting(_ detection: EnvoyValue) -> Setting? {
         var settings = Settings()
         let failures = detection["consecutive_5xx"] ?? detection["consecutive_gateway_failure"]
         settings["consecutive_failures"] = failures?.text.map { .text($0) }
@@ -178,7 +178,7 @@ extension EnvoyImporter {
 
     // MARK: TLS
 
-    private func readUpstreamTLS(_ cluster: YAMLDocument, _ pool: inout ImportedConfig.Pool) {
+    private func readUpstreamTLS(_ cluster: EnvoyValue, _ pool: inout ImportedConfig.Pool) {
         guard let context = cluster.tlsContext else { return }
         let common = context["common_tls_context"]
         var tls = Settings()

@@ -8,7 +8,7 @@ extension EnvoyImporter {
         "x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto",
     ]
 
-    func readHeaderMutations(from document: YAMLDocument, isProxied: Bool, into settings: inout Settings) {
+    func readHeaderMutations(from document: EnvoyValue, isProxied: Bool, into settings: inout Settings) {
         if isProxied, let names = document["internal_only_headers"]?.elements.compactMap(\.text), !names.isEmpty {
             settings.append(names.map { .text($0) }, to: ["request_headers", "remove"])
         }

@@ -6,7 +6,7 @@ extension EnvoyImporter {
     /// Adds Envoy's JWT requirements to a route, making one copy of the route per `jwt_authn` rule.
     ///
     /// A `jwt_authn` override on the route, or else on its nearest ancestor, takes precedence over the rules.
-    func routingStepWithJWTRules(for route: ImportedRoute, when: ConditionExpression, routeAndAncestors: [YAMLDocument])
+    func routingStepWithJWTRules(for route: ImportedRoute, when: ConditionExpression, routeAndAncestors: [EnvoyValue])
         -> RoutingTreeNode
     {
         guard let jwtConfig else { return .route(when, route) }
@@ -46,7 +46,7 @@ extension EnvoyImporter {
     /// Resolves the JWT requirement of a `jwt_authn` rule.
     ///
     /// Returns nil if the rule requires no token. An undefined `requirement_name` is returned unresolved.
-    private func jwtRequirement(of rule: YAMLDocument) -> YAMLDocument? {
+    private func jwtRequirement(of rule: EnvoyValue) -> EnvoyValue? {
         let name = rule["requirement_name"]
         let requirement = name.map { jwtConfig?["requirement_map"]?[$0.text ?? ""] ?? $0 } ?? rule["requires"]
         return requirement.flatMap { $0.text == nil && $0.entries.isEmpty ? nil : $0 }
@@ -55,7 +55,7 @@ extension EnvoyImporter {
     /// Makes the route require a JWT from one provider.
     ///
     /// Any other kind of requirement denies all requests.
-    private func requiringJWT(_ route: ImportedRoute, for requirement: YAMLDocument) -> ImportedRoute {
+    private func requiringJWT(_ route: ImportedRoute, for requirement: EnvoyValue) -> ImportedRoute {
         let choice = requirement["provider_and_audiences"] ?? requirement
         guard let provider = choice["provider_name"]?.text.flatMap({ jwtConfig?["providers"]?[$0] }) else {
             return jwtRejectionRoute(
@@ -92,7 +92,7 @@ extension EnvoyImporter {
     private static let unsupportedProviderOptions: Set = ["subjects", "require_expiration", "max_lifetime"]
 
     /// The `jwt` settings for an Envoy JWT provider, or nil if its JWKS has neither a file path nor a URL.
-    private static func jwtSettings(of provider: YAMLDocument, audiences: YAMLDocument?) -> Settings? {
+    private static func jwtSettings(of provider: EnvoyValue, audiences: EnvoyValue?) -> Settings? {
         var settings = Settings()
         settings["jwks_url"] = provider["remote_jwks", "http_uri", "uri"]?.text.map { .text($0) }
         settings["jwks_file"] = provider["local_jwks", "filename"]?.text.map { .text($0) }
@@ -112,8 +112,9 @@ extension EnvoyImporter {
         return settings
     }
 
-    private func jwtRejectionRoute(for unsupportedConfig: YAMLDocument, advice: String) -> ImportedRoute {
-        .responding(
+    private func jwtRejectionRoute(for unsupportedConfig: EnvoyValue, advice: String) -> ImportedRoute {
+        jwtConfig?.consumeAll()
+        return .responding(
             withStatus: 403,
             comments: [diagnostics.add(.denied, "jwt_authn", at: filePosition(ofLine: unsupportedConfig.line), advice)]
         )

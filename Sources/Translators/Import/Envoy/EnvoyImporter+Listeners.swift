@@ -3,7 +3,7 @@ import ApusConfiguration
 // Imports listeners and their filters.
 
 extension EnvoyImporter {
-    func readListener(_ document: YAMLDocument) {
+    func readListener(_ document: EnvoyValue) {
         guard let address = Self.parseAddress(document["address"]) else {
             diagnostics.add(
                 .broken,
@@ -27,6 +27,7 @@ extension EnvoyImporter {
             )
         }
         guard !isUDP, document["bind_to_port"]?.text != "false" else {
+            document.consumeAll()
             importedConfig.sourceConfigDefinesListeners = true
             return importedConfig.comments += comments
         }
@@ -61,8 +62,8 @@ extension EnvoyImporter {
 
     /// Translates a filter chain's network filters into routing steps and listener settings.
     private func readNetworkFilters(
-        of chain: YAMLDocument,
-        among chains: [YAMLDocument],
+        of chain: EnvoyValue,
+        among chains: [EnvoyValue],
         into listener: inout ImportedConfig.Listener,
         steps: inout [RoutingTreeNode],
         comments: inout [String]
@@ -102,6 +103,7 @@ extension EnvoyImporter {
                     advice: "add routes with match.client for the clients that may connect"
                 )
             default:
+                filter.consumeAll()
                 let text = filter["name"]?.text ?? "filter"
                 comments.append(
                     diagnostics.add(
@@ -117,7 +119,7 @@ extension EnvoyImporter {
     }
 
     /// The cluster that a `tcp_proxy` filter sends connections to.
-    private func tcpProxyClusterName(of config: YAMLDocument) -> String? {
+    private func tcpProxyClusterName(of config: EnvoyValue) -> String? {
         let shares = config["weighted_clusters", "clusters"]?.elements ?? []
         if shares.count > 1 {
             let advice = "Apus sends all connections to the first cluster and ignores the weights"
@@ -126,15 +128,20 @@ extension EnvoyImporter {
         return config["cluster"]?.text ?? shares.first?["name"]?.text
     }
 
-    private static func expectsProxyHeader(_ listener: YAMLDocument, _ chains: [YAMLDocument]) -> Bool {
+    private static func expectsProxyHeader(_ listener: EnvoyValue, _ chains: [EnvoyValue]) -> Bool {
         let filters = listener["listener_filters"]?.elements ?? []
+        // Apus needs no inspectors, but their options and all other filters are reported.
+        for filter in filters where filter["name"]?.text?.contains(#/inspector|proxy_protocol/#) == true {
+            _ = filter["typed_config"]
+        }
         return filters.contains { $0["name"]?.text?.hasSuffix("proxy_protocol") ?? false }
             || chains.contains { $0["use_proxy_proto"]?.isTrue ?? false }
     }
 
     /// The filter chain's match conditions other than SNI.
-    private func nonSNIConditions(_ match: YAMLDocument?) -> ConditionExpression {
+    private func nonSNIConditions(_ match: EnvoyValue?) -> ConditionExpression {
         let parts = (match?.entries ?? []).compactMap { entry -> ConditionExpression? in
+            if entry.key != "application_protocols" { entry.receipt.consume() }
             switch entry.key {
             case "server_names", "application_protocols": return nil
             case "transport_protocol":
@@ -172,7 +179,7 @@ extension EnvoyImporter {
     /// Imports the certificates of a filter chain.
     ///
     /// Returns whether the chain uses TLS.
-    private func readDownstreamTLSIfPresent(_ filterChain: YAMLDocument, into listener: inout ImportedConfig.Listener)
+    private func readDownstreamTLSIfPresent(_ filterChain: EnvoyValue, into listener: inout ImportedConfig.Listener)
         -> Bool
     {
         guard let context = filterChain.tlsContext else { return false }
@@ -222,7 +229,7 @@ extension EnvoyImporter {
     }
 
     /// The certificate validation context, inline or from a named SDS secret.
-    func validationContext(in commonTLSContext: YAMLDocument) -> YAMLDocument? {
+    func validationContext(in commonTLSContext: EnvoyValue) -> EnvoyValue? {
         let combined = commonTLSContext["combined_validation_context"]
         let secret =
             commonTLSContext["validation_context_sds_secret_config"]
@@ -235,7 +242,7 @@ extension EnvoyImporter {
 
     // MARK: Requests
 
-    private func readConnectionManager(_ manager: YAMLDocument, _ listener: inout ImportedConfig.Listener)
+    private func readConnectionManager(_ manager: EnvoyValue, _ listener: inout ImportedConfig.Listener)
         -> [RoutingTreeNode]
     {
         listener.comments += reportUnsupportedFields(in: manager, messageType: "http_connection_manager")
@@ -261,6 +268,7 @@ extension EnvoyImporter {
             let config = log["typed_config"] ?? log["config"]
             let path = config?["path"]?.text
             if let format = ["log_format", "format", "json_format"].lazy.compactMap({ config?[$0] }).first {
+                format.consumeAll()
                 diagnostics.add(
                     .notImported,
                     "log_format",
@@ -293,18 +301,19 @@ extension EnvoyImporter {
     }
 
     /// The allowed upgrade protocols, or nil if none are configured.
-    static func allowedUpgrades(in document: YAMLDocument) -> Setting? {
+    static func allowedUpgrades(in document: EnvoyValue) -> Setting? {
         guard let all = document["upgrade_configs"]?.elements else { return nil }
         let names = all.filter { $0["enabled"]?.text != "false" }.compactMap { $0["upgrade_type"]?.text?.lowercased() }
         return names.isEmpty ? "off" : .list(names.map { .text($0) })
     }
 
-    private func readHTTPFilter(_ filter: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingTreeNode]
-    {
+    private func readHTTPFilter(_ filter: EnvoyValue, _ listener: inout ImportedConfig.Listener) -> [RoutingTreeNode] {
         let text = filter["name"]?.text ?? "filter"
         let name = text.split(separator: ".").last.map(String.init) ?? text
         let config = filter["typed_config"] ?? filter["config"]
-        switch EnvoyFieldTable.rule(forHTTPFilter: filter, named: name) {
+        let rule: DirectiveImportRule? = EnvoyFieldTable.rule(forHTTPFilter: filter, named: name)
+        if case .handled? = rule { config?["compressor_library"]?.consumeAll() } else { filter.consumeAll() }
+        switch rule {
         case .handled, .mappedKey:
             if let config, EnvoyFieldTable.supportedFieldsByParentField[name] != nil {
                 listener.comments += reportUnsupportedFields(in: config, messageType: name)
@@ -321,7 +330,8 @@ extension EnvoyImporter {
                 listener.settings["limits.body_size"] = .text(UnitConverter.formatted(bytes: size))
             }
             if let bucket = config?["token_bucket"] {
-                let perFill: YAMLDocument? = bucket["tokens_per_fill"]
+                for key in ["filter_enabled", "filter_enforced"] { config?[key]?.consumeAll() }
+                let perFill: EnvoyValue? = bucket["tokens_per_fill"]
                 let tokens: String = (perFill?["value"] ?? perFill)?.text ?? "1"
                 let advice = "the limit applies to all requests, regardless of filter_enabled and filter_enforced"
                 diagnostics.add(.changed, "token_bucket", at: filePosition(ofLine: bucket.line), advice)

@@ -4,9 +4,9 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// The routing steps for all virtual hosts, most specific domain first.
-    func virtualHostSteps(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingTreeNode] {
+    func virtualHostSteps(_ config: EnvoyValue, _ listener: ImportedConfig.Listener) -> [RoutingTreeNode] {
         let hosts = config["virtual_hosts"]?.elements ?? []
-        func domainMatchOrder(_ host: YAMLDocument) -> Int {
+        func domainMatchOrder(_ host: EnvoyValue) -> Int {
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
             return domains.map { $0 == "*" ? 2_000 : $0.contains("*") ? 1_000 - $0.count : 0 }.max() ?? 2_000
         }
@@ -51,9 +51,9 @@ extension EnvoyImporter {
     }
 
     private func routingStep(
-        forRoute document: YAMLDocument,
-        virtualHost: YAMLDocument,
-        routeConfig: YAMLDocument,
+        forRoute document: EnvoyValue,
+        virtualHost: EnvoyValue,
+        routeConfig: EnvoyValue,
         listener: ImportedConfig.Listener
     ) -> RoutingTreeNode {
         for level in [routeConfig, virtualHost, document] { reportPerFilterConfig(of: level) }
@@ -64,8 +64,8 @@ extension EnvoyImporter {
         if let response = document["direct_response"] {
             route = .responding(withStatus: response["status"]?.text.flatMap(Int.init) ?? 200)
             route.actionSettings["respond.body"] =
-                (response["body", "inline_string"] ?? response["body", "inline_bytes"])?.text
-                .map { .text($0) }
+                response["body", "inline_string"]?.text.map { .text($0) }
+                ?? response["body", "filename"]?.text.map { .text("${file:\($0)}") }
             if route.actionSettings["respond.body"] != nil {
                 route.actionSettings["respond.headers.content-type"] = "text/plain"
             }
@@ -114,7 +114,7 @@ extension EnvoyImporter {
     }
 
     /// Reports unsupported `typed_per_filter_config`: everything except CORS, JWT and disabled authentication.
-    private func reportPerFilterConfig(of document: YAMLDocument) {
+    private func reportPerFilterConfig(of document: EnvoyValue) {
         for entry in document["typed_per_filter_config"]?.entries ?? [] {
             let name = entry.key.split(separator: ".").last ?? ""
             let isOff =
@@ -134,7 +134,7 @@ extension EnvoyImporter {
     /// Translates an Envoy route's `match` into a condition.
     ///
     /// With `allowsPartialSegment`, the path prefix `/a` also matches `/ab`.
-    func routeCondition(_ match: YAMLDocument?, allowsPartialSegment: Bool) -> ConditionExpression {
+    func routeCondition(_ match: EnvoyValue?, allowsPartialSegment: Bool) -> ConditionExpression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
         var parts: [ConditionExpression] = []
@@ -183,7 +183,7 @@ extension EnvoyImporter {
     }
 
     /// The patterns of a header or query parameter matcher, or nil if the match type is unsupported.
-    static func matcherPatterns(_ matcher: YAMLDocument) -> [StringMatchPattern]? {
+    static func matcherPatterns(_ matcher: EnvoyValue) -> [StringMatchPattern]? {
         let text = matcher["string_match"] ?? matcher
         let ignoresCase = text["ignore_case"]?.isTrue ?? false
         let kinds: [(String, StringMatchPattern.Kind)] = [
@@ -206,9 +206,9 @@ extension EnvoyImporter {
     // MARK: Actions
 
     private func readRouteAction(
-        _ action: YAMLDocument,
-        virtualHost: YAMLDocument,
-        match: YAMLDocument?,
+        _ action: EnvoyValue,
+        virtualHost: EnvoyValue,
+        match: EnvoyValue?,
         into route: inout ImportedRoute
     )
         -> ImportedRoute
@@ -300,7 +300,7 @@ extension EnvoyImporter {
         )
     }
 
-    private func readHashPolicy(_ action: YAMLDocument, _ route: ImportedRoute) {
+    private func readHashPolicy(_ action: EnvoyValue, _ route: ImportedRoute) {
         guard let policy = action["hash_policy"]?.elements.first, let pool = route.poolNames.first else { return }
         if let name = policy["header", "header_name"]?.text { hashKeysByPool[pool] = ["header": .text(name)] }
         if let name = policy["cookie", "name"]?.text { hashKeysByPool[pool] = ["cookie": .text(name)] }
@@ -308,7 +308,7 @@ extension EnvoyImporter {
     }
 
     /// Returns the setting that mirrors a `FractionalPercent` of the requests, or nil if that share is zero.
-    private static func mirrorSetting(to cluster: String, share: YAMLDocument?) -> Setting? {
+    private static func mirrorSetting(to cluster: String, share: EnvoyValue?) -> Setting? {
         let pool: Setting = .text(NameSanitizer.sanitize(cluster))
         // Protobuf accepts the name or the number of an enum value.
         let units: [String: Double] = [
@@ -323,7 +323,7 @@ extension EnvoyImporter {
         return ["pool": pool, "percent": .text(percent == percent.rounded() ? "\(Int(percent))" : "\(percent)")]
     }
 
-    private func retrySetting(_ policy: YAMLDocument) -> Setting {
+    private func retrySetting(_ policy: EnvoyValue) -> Setting {
         var reasons: [Setting] = []
         for reason in (policy["retry_on"]?.text ?? "").split(separator: ",").map({ $0.drop { $0 == " " } }) {
             switch reason {
@@ -356,7 +356,7 @@ extension EnvoyImporter {
         return .mapping(settings)
     }
 
-    private static func redirectSetting(_ redirect: YAMLDocument) -> Setting {
+    private static func redirectSetting(_ redirect: EnvoyValue) -> Setting {
         var settings = Settings()
         settings["scheme"] =
             redirect["https_redirect"]?.isTrue ?? false ? "https" : redirect["scheme_redirect"]?.text.map { .text($0) }

@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// Returns steps that deny all clients if an unread part of a message is likely to control access.
-    func unknownAccessDenials(in document: YAMLDocument, messageType: String) -> [RoutingTreeNode] {
+    func unknownAccessDenials(in document: EnvoyValue, messageType: String) -> [RoutingTreeNode] {
         document.entries.filter { entry in
             switch entry.key {
             case "listener_filters": entry.document.elements.contains(where: \.isLikelyAccessFilter)
@@ -23,7 +23,7 @@ extension EnvoyImporter {
     }
 }
 
-extension YAMLDocument {
+extension EnvoyValue {
     /// Whether a filter's name or type suggests access control, or its configuration comes from a server.
     var isLikelyAccessFilter: Bool {
         AccessControlNames.matches(self["name"]?.text ?? "") || self["config_discovery"] != nil || containsAccessFilter

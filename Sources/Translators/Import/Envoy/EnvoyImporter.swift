@@ -1,60 +1,5 @@
 import ApusConfiguration
 
-extension YAMLDocument {
-    /// Looks up a nested YAML value by a sequence of mapping keys.
-    subscript(path: String...) -> YAMLDocument? { path.reduce(Optional(self)) { $0?[$1] } }
-    /// The elements of a list.
-    ///
-    /// Any other value is treated as a list of one.
-    var elements: [YAMLDocument] { if case .list(let elements) = value { elements } else { [self] } }
-    /// The key-value pairs of a YAML mapping, or an empty array for a scalar or list.
-    var entries: [Entry] { if case .mapping(let entries) = value { entries } else { [] } }
-    /// A filter's configuration, looked up by the last component of its dotted name.
-    func filterConfig(_ name: String) -> YAMLDocument? {
-        entries.first { $0.key.split(separator: ".").last.map(String.init) == name }?.document
-    }
-    /// The TLS context of a filter chain or cluster, under its current or deprecated key.
-    var tlsContext: YAMLDocument? {
-        if self["transport_socket", "name"]?.text?.hasSuffix("raw_buffer") ?? false { return nil }
-        return self["transport_socket", "typed_config"] ?? self["tls_context"]
-            ?? self["hidden_envoy_deprecated_tls_context"]
-    }
-    var isTrue: Bool { text == "true" }
-    /// The cluster with stray health check keys moved under `health_checks`.
-    ///
-    /// YAML copied from a web page may have lost its indentation.
-    fileprivate var withHealthCheckIndentationFixed: YAMLDocument {
-        guard let checks = self["health_checks"], case .mapping(let own)? = checks.elements.first?.value,
-            self["interval"] != nil
-        else {
-            return self
-        }
-        let ofRequest: Set = ["path", "host", "expected_statuses", "service_name"]
-        var check = own + entries.filter { $0.key != "health_checks" && !ofRequest.contains($0.key) }
-        if let index = check.firstIndex(where: { $0.key == "http_health_check" }), check[index].document.text != nil {
-            check[index].document.value = .mapping(entries.filter { ofRequest.contains($0.key) })
-        }
-        var cluster = self
-        var whole = checks
-        whole.value = .list([YAMLDocument(value: .mapping(check), line: checks.line)])
-        cluster.value = .mapping([Entry(key: "health_checks", line: checks.line, document: whole)])
-        return cluster
-    }
-    /// Parses an Envoy duration such as `0.25s` or `{seconds: 1}` into milliseconds.
-    var durationInMilliseconds: Int? {
-        if let text { return UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1_000) }
-        let parts = [
-            self["seconds"]?.text.flatMap(Int.init).map { Int(Int32(clamping: $0)) * 1_000 },
-            self["nanos"]?.text.flatMap(Int.init).map { $0 / 1_000_000 },
-        ]
-        return parts.compactMap { $0 }.isEmpty ? nil : parts.reduce(0) { $0 + ($1 ?? 0) }
-    }
-    /// The duration in Apus syntax, or nil if it is zero or invalid.
-    var durationSetting: Setting? { durationInMilliseconds.flatMap(UnitConverter.timeoutSetting) }
-    /// The value of a timeout that zero disables, or nil if it is invalid.
-    var timeoutSetting: Setting? { durationInMilliseconds == 0 ? UnitConverter.maxTimeout : durationSetting }
-}
-
 /// Imports Envoy configuration files.
 final class EnvoyImporter {
     let diagnostics: ImportDiagnosticCollector
@@ -65,11 +10,11 @@ final class EnvoyImporter {
     /// The Apus `maps` entries that are generated to compute values in imported templates.
     let generatedMaps = GeneratedVariableMaps()
     /// Static secrets (certificates and CAs) by name.
-    private(set) var secretsByName: [String: YAMLDocument] = [:]
+    private(set) var secretsByName: [String: EnvoyValue] = [:]
     /// The default idle timeout for routes that set none.
     var streamIdleTimeout: Setting?
     /// The settings of `jwt_authn` for the routes that are being read; nil without that filter.
-    var jwtConfig: YAMLDocument?
+    var jwtConfig: EnvoyValue?
     /// Whether the CORS filter is enabled.
     ///
     /// Without it, Envoy ignores CORS policies.
@@ -83,7 +28,14 @@ final class EnvoyImporter {
         for source in files {
             currentFile = source.name
             do throws(ConfigurationErrors) {
-                if let document = try YAMLDocument.read(source.bytes, file: source.name) { read(document) }
+                guard let document = try YAMLDocument.read(source.bytes, file: source.name) else { continue }
+                let root: EnvoyValue = EnvoyValue(document)
+                read(root)
+                diagnostics.report(
+                    unread: root.unread.map {
+                        UnreadInput(source: .init(directive: $0.key, position: filePosition(ofLine: $0.line)))
+                    }
+                )
             } catch {
                 throw Importer.Failure(lines: error.errors.map(\.description))
             }
@@ -104,7 +56,7 @@ final class EnvoyImporter {
         return importedConfig
     }
 
-    private func read(_ document: YAMLDocument) {
+    private func read(_ document: EnvoyValue) {
         if case .list(let elements) = document.value { return elements.forEach(read) }
         // A document with `resources` is a saved xDS response, so import each resource.
         if let resources = document["resources"] { return resources.elements.forEach(read) }
@@ -128,8 +80,9 @@ final class EnvoyImporter {
     /// Recursively reports the fields of an Envoy protobuf message that are not imported exactly.
     ///
     /// Returns comments for the generated configuration.
-    func reportUnsupportedFields(in document: YAMLDocument, messageType: String) -> [String] {
+    func reportUnsupportedFields(in document: EnvoyValue, messageType: String) -> [String] {
         document.entries.filter { $0.key != "@type" }.flatMap { entry in
+            entry.receipt.consume()
             let rule = EnvoyFieldTable.rule(for: entry.key, inMessageType: messageType)
             if let diagnostic = DirectiveImportRule.diagnostic(
                 for: rule,
@@ -137,6 +90,7 @@ final class EnvoyImporter {
                 arguments: [entry.document.text ?? ""],
                 at: filePosition(ofLine: entry.line)
             ) {
+                entry.document.consumeAll()
                 return diagnostics.recordAndMakeYAMLComments(for: [diagnostic])
             }
             if EnvoyFieldTable.singleEntryFields.contains(entry.key),
@@ -153,7 +107,7 @@ final class EnvoyImporter {
     }
 
     /// Converts an Envoy `Address` message to an Apus address string and its port.
-    static func parseAddress(_ document: YAMLDocument?) -> (text: String, port: Int?)? {
+    static func parseAddress(_ document: EnvoyValue?) -> (text: String, port: Int?)? {
         let socket = document?["socket_address"] ?? document?["address", "socket_address"]
         if let pipe = (document?["pipe"] ?? document?["address", "pipe"])?["path"]?.text {
             return ("unix:" + pipe, nil)

@@ -114,7 +114,8 @@ struct HAProxyConditionParser {
             switch word {
             case "-i": ignoresCase = true
             case "-m": fetch.matchMethod = rest.popFirst()
-            case "-n", "-M", "-u", "--": break
+            case "-u": rest = rest.dropFirst()
+            case "-n", "-M", "--": break
             case "-f":
                 guard let path = rest.popFirst(), let patterns = readPatternFile(path) else {
                     return .unknown(words.joined(separator: " "))
@@ -138,6 +139,7 @@ struct HAProxyConditionParser {
     /// Returns nil for all others.
     private func specialCaseCondition(for fetch: HAProxySampleFetch, aclValues values: [String]) -> ConditionExpression?
     {
+        guard fetch.converters.isEmpty else { return nil }
         let isFalse = ["0", "false"].contains(values.first)
         switch fetch.name {
         case "ssl_fc": return isFalse ? .not(.secure) : .secure

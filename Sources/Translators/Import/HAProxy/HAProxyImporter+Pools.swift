@@ -24,6 +24,7 @@ extension HAProxyImporter {
         }
         if let retry = section.lastLine(withKeyword: "retry-on") {
             pool.settings["retries.on"] = Self.retryConditions(from: retry)
+            if retry.arguments == ["none"] { pool.settings["retries"] = "off" }
         } else if pool.settings["retries"]?.text == nil {
             importedConfig.addSourceProxyDefaults(["retries.on": "connect_failure"], to: &pool.settings)
         }
@@ -279,6 +280,7 @@ extension HAProxyImporter {
         // Without `insert`, HAProxy puts a server's name into the application's own cookie.
         guard words.contains("insert") else { return pool.settings["sticky.app_cookie.name"] = .text(cookieName) }
         pool.settings["sticky.cookie.name"] = .text(cookieName)
+        if words.contains("secure") { pool.settings["sticky.cookie.secure"] = "true" }
         for (key, option) in [("ttl", "maxlife"), ("ttl", "maxidle"), ("domain", "domain")] {
             guard let index = words.firstIndex(of: option), words.indices.contains(index + 1) else { continue }
             let value = words[index + 1]

@@ -90,7 +90,7 @@ final class HAProxyImporter {
             )
         }
         importedConfig.add(maps: mapTranslator.mapsByName)
-        diagnostics.reportUnconsumed(sections.flatMap(\.unconsumed))
+        diagnostics.report(unread: sections.flatMap(\.unread))
         return importedConfig
     }
 

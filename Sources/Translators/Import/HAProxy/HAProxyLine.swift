@@ -19,6 +19,9 @@ struct HAProxyLine: Hashable {
     var text: String { words.joined(separator: " ") }
     /// The directive text and position, recorded on the routes that are generated from this line.
     var origin: ImportedRoute.SourceDirective { ImportedRoute.SourceDirective(directive: text, position: position) }
+
+    /// The value of an option.
+    func word(after option: String) -> String? { words.drop { $0 != option }.dropFirst().first }
 }
 
 /// A section of HAProxy's configuration.

@@ -53,6 +53,20 @@ extension HAProxyRuleTranslator {
             )
     }
 
+    /// Adds the condition of `ignore-empty`, which skips a redirect whose location is empty.
+    func requiringRedirectTarget(_ condition: ConditionExpression, of line: HAProxyLine) -> ConditionExpression {
+        guard line.words.contains("ignore-empty"), let target = line.word(after: "location"),
+            let key = HAProxyFormatTranslator.translateFormatString(target, using: mapTranslator), key.hasPrefix("${")
+        else { return condition }
+        let map: String = mapTranslator.generatedMaps.registerMap(
+            key: key,
+            matching: ".",
+            value: "1",
+            preferredName: "moved"
+        )
+        return .all([condition, .condition(.map(map), [.anything])])
+    }
+
     /// Builds a route that redirects to a URL or path, which may contain Apus variables.
     ///
     /// A relative target stays relative, because Apus may not know the client's scheme if a proxy in front terminates

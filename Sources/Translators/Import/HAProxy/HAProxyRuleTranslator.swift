@@ -56,7 +56,7 @@ struct HAProxyRuleTranslator {
             // HAProxy's `http-request allow` skips only later `http-request` rules, not `http-response` or `redirect`
             // lines, so track it per rule type.
             let kind = isTCP ? line.keyword : line.words[0]
-            let own = conditionParser.condition(of: line)
+            let own = requiringRedirectTarget(conditionParser.condition(of: line), of: line)
             let when = ConditionExpression.all(
                 [rewritten?.undoingRewrite(in: own) ?? own] + allowed[kind, default: []].map { .not($0) }
             )

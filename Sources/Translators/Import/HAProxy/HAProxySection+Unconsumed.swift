@@ -10,15 +10,26 @@ extension HAProxySection {
     /// The prefixes of actions that only store values for other rules.
     private static let storingActions: [String] = ["set-var", "unset-var", "track-sc", "sc-"]
 
-    /// The lines to report, for the kinds of section that use the keyword table.
-    var unconsumed: [ImportedRoute.SourceDirective] {
+    /// The lines and arguments to report, for the kinds of section that use the keyword table.
+    var unread: [UnreadInput] {
         guard ["global", "frontend", "backend", "listen", ""].contains(kind) else { return [] }
-        return lines.filter { !$0.receipt.isConsumed && needsConsumer($0) }.map { line in
+        return lines.map { line in
             // The payload of a check may contain a password.
-            ImportedRoute.SourceDirective(
+            let source: ImportedRoute.SourceDirective = ImportedRoute.SourceDirective(
                 directive: line.keyword.contains("-check send") ? line.keyword : line.text,
                 position: line.position
             )
+            if !line.receipt.isConsumed, needsConsumer(line) { return UnreadInput(source: source) }
+            let isRule: Bool = ["http-request", "http-response", "http-after-response"].contains(line.words[0])
+            let name: String = isRule ? "http-*" + line.keyword.dropFirst(line.words[0].count) : line.keyword
+            // These algorithms take their key as a second argument.
+            let hasKey: Bool = name == "balance" && ["hash", "url_param"].contains(line.arguments.first)
+            let arguments: [String] = ArgumentSyntax.haproxy[name, default: ArgumentSyntax()]
+                .unread(
+                    of: Array(line.arguments.dropFirst(hasKey ? 1 : 0)),
+                    under: HAProxyKeywordTable.rule(for: line.keyword)
+                )
+            return UnreadInput(source: source, arguments: arguments)
         }
     }
 

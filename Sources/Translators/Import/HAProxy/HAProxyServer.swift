@@ -59,7 +59,7 @@ struct HAProxyServer {
         var words = words
         while let word = words.popFirst() {
             guard let option = HAProxyKeywordTable.serverOptionRules[word] else {
-                if word.hasPrefix("no-") {
+                if word.hasPrefix("no-"), HAProxyKeywordTable.serverOptionRules[String(word.dropFirst(3))] != nil {
                     valuelessOptions.remove(String(word.dropFirst(3)))
                 } else {
                     unsupportedOptions.append((word, nil))

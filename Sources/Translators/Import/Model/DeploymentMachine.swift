@@ -29,7 +29,8 @@ package struct DeploymentMachine: Sendable {
     ) -> [String] {
         for file in self.configurationFiles {
             guard let bytes = try? environment.readFile(at: file),
-                let document = try? YAMLDocument.read(bytes, file: file), !document.entries.isEmpty
+                let document = try? YAMLDocument.read(bytes, file: file), case .mapping(let entries) = document.value,
+                !entries.isEmpty
             else { continue }
             for section in Self.nodeSectionNames { config.settings[section] = document[section].map(Setting.init) }
             config.comments.append("Node settings are copied from \(file).")

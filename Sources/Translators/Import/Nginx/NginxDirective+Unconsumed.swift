@@ -1,14 +1,16 @@
 // Finds the directives that have an effect in nginx but that no translation consumed.
 
 extension [NginxDirective] {
-    /// The directives to report in this block and its nested blocks.
-    var unconsumed: Self {
+    /// The directives and arguments to report in this block and its nested blocks.
+    var unread: [UnreadInput] {
         let used: Set<String> = Set((self + flatMap(\.descendants)).filter(\.receipt.isConsumed).map(\.name))
-        return flatMap { directive -> Self in
+        return flatMap { directive -> [UnreadInput] in
+            let arguments: UnreadInput = UnreadInput(source: directive.origin, arguments: directive.unreadArguments)
             if ["server", "location", "if", "limit_except", "upstream"].contains(directive.name) {
-                return directive.block?.unconsumed ?? []
+                return [arguments] + (directive.block?.unread ?? [])
             }
-            return !directive.receipt.isConsumed && directive.needsConsumer(inBlockThatUses: used) ? [directive] : []
+            let isUnread: Bool = !directive.receipt.isConsumed && directive.needsConsumer(inBlockThatUses: used)
+            return [isUnread ? UnreadInput(source: directive.origin) : arguments]
         }
     }
 }
@@ -27,6 +29,13 @@ extension NginxDirective {
         "root", "alias", "index", "autoindex", "types", "default_type", "etag", "zstd_static", "charset_", "http2",
         "ntlm",
     ]
+
+    fileprivate var unreadArguments: [String] {
+        ArgumentSyntax.nginx[name, default: ArgumentSyntax()].unread(
+            of: arguments,
+            under: NginxDirectiveTable.upstreamRules[name] ?? NginxDirectiveTable.rulesByDirective[name]
+        )
+    }
 
     /// Whether the directive sets a value that routes cannot override in Apus.
     var isListenerOrNodeSetting: Bool {

@@ -18,6 +18,10 @@ extension NginxImporter {
             in: own,
             ruleForDirective: table
         )
+        if let queue = own.lastDirective("queue") {
+            let time: Substring = queue.arguments.last { $0.hasPrefix("timeout=") }?.trimmingPrefix("timeout=") ?? "60s"
+            pool.settings["queue.timeout"] = DirectiveValueConverter.nginxDuration.convert([String(time)])
+        }
         if let hash = own.lastDirective("hash") { readHashBalancing(hash, enclosingScope, &pool) }
         if let sticky = own.lastDirective("sticky") { readStickySessions(sticky, &pool) }
         if let time = block.last(where: { $0.text.contains("least_time") && $0.text.contains("last_byte") }) {
@@ -91,14 +95,7 @@ extension NginxImporter {
                     ImportedConfig.Pool.slowStartAdvice
                 )
             case "service": address = "_\(value)._tcp.\(server.firstArgument)"
-            case "resolve", "route": break
-            default:
-                diagnostics.add(
-                    .notImported,
-                    "\(name) of \(server.text)",
-                    at: server.position,
-                    ImportDiagnostic.unknownAdvice
-                )
+            default: break
             }
         }
         if address.hasPrefix("_") { return ["srv": .text(address)] }
@@ -146,6 +143,7 @@ extension NginxImporter {
             case "domain":
                 pool.settings["sticky.cookie.domain"] = parts.last.map { .text(String($0.drop { $0 == "." })) }
             case "path": pool.settings["sticky.cookie.path"] = parts.last.map { .text($0) }
+            case "secure": pool.settings["sticky.cookie.secure"] = "true"
             case "samesite": pool.settings["sticky.cookie.same_site"] = parts.last.map { .text($0.lowercased()) }
             default: break
             }

@@ -55,12 +55,13 @@ final class NginxImporter {
         for stream in main where stream.name == "stream" { readStreamBlock(stream.block ?? []) }
         readResolver(in: main)
         for listen in main + main.flatMap(\.descendants) where listen.name == "listen" {
-            for option in listen.arguments.dropFirst()
-            where !NginxListen.knownOptions.contains(option.prefix { $0 != "=" }) {
-                let advice: String =
-                    option == "quic" ? DirectiveValueConverter.http3Advice : ImportDiagnostic.unknownAdvice
-                diagnostics.add(.notImported, "\(option) of \(listen.text)", at: listen.position, advice)
-            }
+            guard listen.arguments.contains("quic") else { continue }
+            diagnostics.add(
+                .notImported,
+                "quic of \(listen.text)",
+                at: listen.position,
+                DirectiveValueConverter.http3Advice
+            )
         }
         addNginxDifferencesComment(httpBlock: http)
         for mail in main where mail.name == "mail" {
@@ -74,7 +75,7 @@ final class NginxImporter {
             )
         }
         let blocks: [[NginxDirective]] = [http] + main.filter { $0.name == "stream" }.compactMap(\.block)
-        diagnostics.reportUnconsumed(blocks.flatMap(\.unconsumed).map(\.origin))
+        diagnostics.report(unread: blocks.flatMap(\.unread))
         return importedConfig
     }
 

@@ -1,10 +1,5 @@
 /// A parsed `listen` directive.
 struct NginxListen {
-    /// The options that are imported, are on by default in Apus, or only tune kernel I/O.
-    static let knownOptions: Set<Substring> = [
-        "ssl", "default_server", "default", "proxy_protocol", "udp", "ipv6only", "http2", "reuseport", "deferred",
-        "bind", "backlog", "fastopen", "rcvbuf", "sndbuf", "so_keepalive",
-    ]
 
     /// The address in Apus syntax.
     var address: String

@@ -14,7 +14,7 @@ enum EnvoyFieldTable {
     }
 
     /// The import rule for an HTTP filter, or nil if it is unknown and unlikely to control access.
-    static func rule(forHTTPFilter filter: YAMLDocument, named name: String) -> DirectiveImportRule? {
+    static func rule(forHTTPFilter filter: EnvoyValue, named name: String) -> DirectiveImportRule? {
         let rule: DirectiveImportRule? = httpFilterRules[name]
         let closes: Bool =
             rule == nil ? filter.isLikelyAccessFilter : !AccessControlNames.matches(name) && filter.containsAccessFilter
