@@ -134,7 +134,8 @@ extension HAProxyImporter {
             diagnostics: diagnostics,
             ratePeriodsByStickTable: ratePeriodsByStickTable,
             userlistsByName: userlistsByName,
-            mapTranslator: mapTranslator
+            mapTranslator: mapTranslator,
+            importer: self
         )
     }
 
@@ -178,7 +179,7 @@ extension HAProxyImporter {
         if let monitor = section.lastLine(withKeyword: "monitor-uri"), let path = monitor.arguments.first {
             steps.insert(.route(.condition(.path, [.exact(path)]), .responding(withStatus: 200)), at: 0)
         }
-        return steps
+        return section.listenerKind == .http ? applyingErrorHeads(in: section.lines, to: steps) : steps
     }
 
     /// The routing steps that replace HAProxy's stats page.
@@ -201,21 +202,22 @@ extension HAProxyImporter {
         var route = ImportedRoute.proxying(toPool: Self.poolName(forSection: name))
         route.origin = line.origin
         guard let backend = backendSectionsByName[name] else { return [.route(.constant(true), route)] }
-        let rules = ruleTranslator(backend)
-        guard backend.hasServers else {
-            // Send the response that HAProxy would send for a backend without servers.
-            return rules.routingSteps(
-                followedBy: statsPageSteps(of: backend) + [
-                    .route(.constant(true), routeForBackendWithoutServers(backend))
-                ]
-            )
-        }
-        route.settings = responseSettings(backend.nonInheritedLines ?? [])
+        let own: [HAProxyLine] = backend.nonInheritedLines ?? []
+        route.settings = backend.hasServers ? responseSettings(own) : Settings()
         route.settings[["response_headers", "add", "Set-Cookie"]] = singleServerPersistenceCookie(of: backend).map {
             .text($0)
         }
-        let steps: [RoutingTreeNode] = statsPageSteps(of: backend) + serverSteps(of: backend, route: route)
-        return closingAddressRules(in: rules.routingSteps(followedBy: steps), of: backend)
+        let last: [RoutingTreeNode] =
+            backend.hasServers
+            ? serverSteps(of: backend, route: route) : [.route(.constant(true), routeForBackendWithoutServers(backend))]
+        let steps: [RoutingTreeNode] = ruleTranslator(backend).routingSteps(
+            followedBy: statsPageSteps(of: backend) + last
+        ).map {
+            $0.changingRoutes {
+                if $0.deniesRequests, let pages = route.settings["error_pages"] { $0.settings["error_pages"] = pages }
+            }
+        }
+        return closingAddressRules(in: applyingErrorHeads(in: own, to: steps), of: backend)
     }
 
     /// The steps for a section's `use-server` rules, followed by the route to its pool.
@@ -322,21 +324,19 @@ extension HAProxyImporter {
             listener.comments.append("accept_proxy: list the proxies that may send a PROXY header.")
         }
         guard bind.usesTLS else { return }
-        var certificates: [Setting] = []
-        for certificate in (bind.options["default-crt"] ?? []) + (bind.options["crt"] ?? []) {
-            let file = resolvePath(certificate, baseDirectoryKeyword: "crt-base")
-            // If `crt` is a directory, HAProxy loads all certificates in it.
-            let inDirectory = environment.paths(matching: file + "/*.pem")
-            certificates += (inDirectory.isEmpty ? [file] : inDirectory).map { .text($0) }
+        let listed: [String] = bind.options["crt-list", default: []].flatMap { readLines(of: $0) ?? [] }
+        let names: [String] =
+            bind.options["default-crt", default: []] + bind.options["crt", default: []]
+            + listed.map { String($0.prefix { !$0.isWhitespace }) }
+        listener.settings["tls.certificates"] = .list(names.flatMap(certificates))
+        if listed.contains(where: { $0.split(whereSeparator: \.isWhitespace).count > 1 }) {
+            diagnostics.add(
+                .changed,
+                "crt-list",
+                at: section.position,
+                "its options and SNI filters are ignored: Apus selects a certificate by the names in it"
+            )
         }
-        for list in bind.options["crt-list"] ?? [] {
-            for line in readLines(of: list) ?? [] {
-                certificates += line.split(whereSeparator: \.isWhitespace).prefix(1).map {
-                    .text(resolvePath(String($0), baseDirectoryKeyword: "crt-base"))
-                }
-            }
-        }
-        listener.settings["tls.certificates"] = .list(certificates)
         if bind.valuelessOptions.contains("strict-sni") { listener.settings["tls.strict_sni"] = "true" }
         let words =
             (globalSection.lastLine(withKeyword: "ssl-default-bind-options")?.arguments ?? []) + bind.valuelessOptions

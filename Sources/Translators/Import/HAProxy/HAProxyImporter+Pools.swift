@@ -169,15 +169,11 @@ extension HAProxyImporter {
                 diagnostics.add(.changed, "ssl of server \(server.name)", at: server.line.position, advice)
             }
         }
-        tls["certificate"] = server.options["crt"].map { .text(resolvePath($0, baseDirectoryKeyword: "crt-base")) }
+        if let pair = server.options["crt"].flatMap({ certificates(named: $0).first }) {
+            tls["certificate"] = pair.settings["certificate"] ?? pair
+            tls["key"] = pair.settings["key"]
+        }
         return tls.isEmpty ? ["verify": "true"] : .mapping(tls)
-    }
-
-    /// Resolves a relative path against a base directory from the `global` section.
-    func resolvePath(_ path: String, baseDirectoryKeyword: String) -> String {
-        if path.hasPrefix("/") { return path }
-        return (globalSection.lastLine(withKeyword: baseDirectoryKeyword)?.arguments.first ?? "/etc/haproxy") + "/"
-            + path
     }
 
     // MARK: Balancing

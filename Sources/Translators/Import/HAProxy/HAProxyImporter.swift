@@ -18,12 +18,14 @@ final class HAProxyImporter {
     var ratePeriodsByStickTable: [String: String] = [:]
     /// The users of each `userlist`, by its name.
     var userlistsByName: [String: HAProxyUserlist] = [:]
+    /// The lines of each `http-errors` section, by its name.
+    private(set) var errorGroupsByName: [String: [HAProxyLine]] = [:]
     /// The text of all HAProxy ACL conditions that test cookies.
     private(set) var textOfLinesTestingCookies = ""
     /// The Apus `maps` entries that are generated for HAProxy format strings and conditions.
     private(set) lazy var mapTranslator = HAProxyMapTranslator(
         readMapFile: { [unowned self] in readLines(of: $0) },
-        fileExists: { [unowned self] in (try? environment.readFile(at: $0)) != nil }
+        fileExists: { [unowned self] in $0.hasPrefix("/") && (try? environment.readFile(at: $0)) != nil }
     )
 
     init(environment: any ConfigurationEnvironment, diagnostics: ImportDiagnosticCollector) {
@@ -35,6 +37,9 @@ final class HAProxyImporter {
         var sections = files.flatMap { HAProxySection.parseSections(of: $0.text, file: $0.name) }
         for section in sections where section.kind == "userlist" {
             userlistsByName[section.name] = HAProxyUserlist(section)
+        }
+        for section in sections where section.kind == "http-errors" {
+            errorGroupsByName[section.name] = section.allLines(withKeyword: "errorfile")
         }
         for section in sections where section.kind == "global" { globalSection.lines += section.lines }
         if let first = files.first { globalSection.position.file = first.name }
@@ -70,7 +75,9 @@ final class HAProxyImporter {
         }
         for section in sections where ["frontend", "listen"].contains(section.kind) { readFrontend(section) }
         for section in sections
-        where !["frontend", "listen", "backend", "defaults", "global", "userlist", ""].contains(section.kind) {
+        where !["frontend", "listen", "backend", "defaults", "global", "userlist", "http-errors", ""].contains(
+            section.kind
+        ) {
             if section.kind == "resolvers" {
                 readResolvers(section)
                 continue
@@ -178,7 +185,7 @@ final class HAProxyImporter {
     /// Returns nil if the file is unreadable.
     func readLines(of path: String) -> [String]? {
         let candidates = [
-            path,
+            resolvePath(path),
             NginxImporter.baseDirectory(of: globalSection.position.file)
                 + (path.split(separator: "/").last.map(String.init) ?? ""),
         ]

@@ -11,6 +11,8 @@ struct HAProxyRuleTranslator {
     let userlistsByName: [String: HAProxyUserlist]
     /// Collects the Apus `maps` entries that are generated for HAProxy format strings.
     let mapTranslator: HAProxyMapTranslator
+    /// Finds and reads the files that rules name.
+    let importer: HAProxyImporter
 
     /// A rule's modification of proxied requests or responses.
     struct RouteModification {
@@ -304,6 +306,7 @@ struct HAProxyRuleTranslator {
     /// The response that a rule defines inline.
     private func localResponse(for line: HAProxyLine, optionValue: (String) -> String?, status: String) -> ImportedRoute
     {
+        if let route = optionValue("errorfile").flatMap(importer.response(inErrorFile:)) { return route }
         var route = ImportedRoute.responding(withStatus: Int(status) ?? 403)
         if let text = optionValue("string") ?? optionValue("lf-string") {
             guard
@@ -327,8 +330,10 @@ struct HAProxyRuleTranslator {
             route.actionSettings[["respond", "headers", rest[index + 1]]] = .text(text)
             rest = rest[(index + 3)...]
         }
-        if let file = optionValue("file") { route.actionSettings["respond.body"] = "${file:\(file)}" }
-        if let file = optionValue("lf-file") ?? optionValue("errorfile") ?? optionValue("default-errorfiles") {
+        if let file = optionValue("file") {
+            route.actionSettings["respond.body"] = "${file:\(importer.resolvePath(file))}"
+        }
+        if let file = optionValue("lf-file") ?? optionValue("errorfile") {
             let advice = "set respond.body to the contents of \(file)"
             return .notImplemented(diagnostics.add(.returns501, line.text, at: line.position, advice))
         }

@@ -5,7 +5,7 @@ extension HAProxySection {
     private static let dependentPrefixes: [String] = [
         "acl", "mode", "no", "log", "option httplog", "option tcplog", "option forwardfor", "ca-base", "crt-base",
         "hash-", "compression type", "stick store-request", "tcp-request inspect-delay", "stats ", "default-server",
-        "redispatch", "option http-use-htx", "prealloc-fd",
+        "redispatch", "option http-use-htx", "prealloc-fd", "ssl-load-",
     ]
     /// The prefixes of actions that only store values for other rules.
     private static let storingActions: [String] = ["set-var", "unset-var", "track-sc", "sc-"]
@@ -42,7 +42,10 @@ extension HAProxySection {
         if keyword.contains("check") || keyword.hasSuffix("chk") {
             return isOwn && lines.contains { $0.keyword.contains("server") && $0.words.contains("check") }
         }
-        if ["errorfile", "compression", "timeout http-"].contains(where: keyword.hasPrefix) {
+        if keyword.hasPrefix("error") || keyword == "http-error" {
+            return listenerKind == .http && (isOwn || kind != "backend")
+        }
+        if ["compression", "timeout http-"].contains(where: keyword.hasPrefix) {
             return listenerKind == .http && (isOwn || keyword == "compression algo" && !line.words.contains("gzip"))
         }
         if case .mappedKey(.pool, _, _)? = HAProxyKeywordTable.rule(for: keyword) { return hasServers }

@@ -172,3 +172,10 @@ extension Setting {
         }
     }
 }
+
+extension ConfigurationEnvironment {
+    /// The absolute form of a directory that ends in a slash, or is empty for the working directory.
+    func absoluteDirectory(_ path: String) -> String {
+        path.hasPrefix("/") ? path : canonicalPath(of: path + ".").withTrailingSlash
+    }
+}

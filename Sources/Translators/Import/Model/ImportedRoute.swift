@@ -13,6 +13,8 @@ struct ImportedRoute: Equatable {
     var origin: SourceDirective?
     /// The parts of the original path that templates and rewrites reference.
     var pathCaptures = RewritePathRegexAndPrefix()
+    /// The error statuses for which an HAProxy backend has defined the response, overriding the frontend.
+    var customErrorStatuses: Set<Int> = []
 
     /// A directive and its source position.
     struct SourceDirective: Equatable {
@@ -35,6 +37,9 @@ struct ImportedRoute: Equatable {
     /// A 501 placeholder for a route that cannot be imported, so that its requests do not fall through.
     static func notImplemented(_ comment: String) -> Self { .responding(withStatus: 501, comments: [comment]) }
 
+    /// The status of the route's fixed response, if it has one.
+    var fixedStatus: Int? { actionSettings["respond.status"]?.text.flatMap(Int.init) }
+
     /// The pools that the route proxies to.
     var poolNames: [String] {
         // If a map selects the pool at run time, no pool name is known here.
@@ -46,7 +51,7 @@ struct ImportedRoute: Equatable {
     ///
     /// A static file route does not: its `respond` applies only to missing files.
     var deniesRequests: Bool {
-        actionSettings["files"] == nil && actionSettings["respond.status"]?.text.flatMap(Int.init) ?? 0 >= 400
+        actionSettings["files"] == nil && fixedStatus ?? 0 >= 400
     }
 
     /// Whether matching requests go to a backend.
@@ -64,4 +69,29 @@ indirect enum RoutingTreeNode {
     ///
     /// A request that matches no nested step continues after the group.
     case group(ConditionExpression, [RoutingTreeNode])
+
+    /// Returns the node with a change applied to each of its routes.
+    func changingRoutes(_ change: (inout ImportedRoute) -> Void) -> Self {
+        switch self {
+        case .group(let when, let inner): return .group(when, inner.map { $0.changingRoutes(change) })
+        case .route(let when, var route):
+            change(&route)
+            return .route(when, route)
+        }
+    }
+}
+
+extension Settings {
+    /// Adds a response rule that gives an error another status or further headers.
+    ///
+    /// With `skipsBackends`, it applies only to the errors that Apus generates, which have `Proxy-Status`.
+    mutating func changeError(_ status: Int, to newStatus: Int, headers: Settings, skipsBackends: Bool) {
+        guard newStatus != status || !headers.isEmpty else { return }
+        var rule: Settings = Settings()
+        rule["match.status"] = .text("\(status)")
+        if skipsBackends { rule["match.headers.proxy-status.present"] = "true" }
+        if newStatus != status { rule["status"] = .text("\(newStatus)") }
+        if !headers.isEmpty { rule["headers.set"] = .mapping(headers) }
+        append([.mapping(rule)], to: ["response_rules"])
+    }
 }

@@ -13,7 +13,7 @@ extension NginxImporter {
             var route = ImportedRoute.responding(withStatus: 403)
             route.origin = scope.addressRules.last { $0.name == "deny" }?.origin
             route.settings = commonRouteSettings(in: scope, status: 403)
-            route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]
+            addErrorPages(to: &route.settings, in: scope, status: 403)
             steps.append(.route(isDenied, route))
             if let limit = scope.limitExceptDirective, limit.descendants.contains(where: { $0.name == "allow" }) {
                 reportBehaviorDifference(limit, "in Apus, the deny rules outside this block apply to all methods")

@@ -24,6 +24,7 @@ extension NginxImporter {
     private func contentStepsWithoutAuth(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?)
         -> [RoutingTreeNode]
     {
+        var scope: NginxScope = scope
         let steps = denySteps(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.deniesRequests { return steps }
         let handlers = block.filter { Self.contentHandlerDirectives.contains($0.name) && $0.firstArgument != "off" }
@@ -47,6 +48,7 @@ extension NginxImporter {
             default: return steps + [stepReturning501(directive)]
             }
         }
+        if handler == nil { addNotFoundFallback(to: &scope) }
         if let tried = scope.tryFilesDirective, internalRedirectDepth < Self.maxInternalRedirectDepth,
             let next = fallbackLocation(of: tried, in: scope)
         {
@@ -72,6 +74,18 @@ extension NginxImporter {
         // Respond with 404 if the location has no document root to serve files from.
         guard let source = own ?? scope.rootDirective else { return steps + [notFoundStep(in: scope)] }
         return steps + (staticFileSteps(in: scope, location: location) ?? [stepReturning501(source)])
+    }
+
+    /// Treats `error_page 404 = @app` in a static location as the fallback of `try_files`.
+    private func addNotFoundFallback(to scope: inout NginxScope) {
+        let paths: [String] = scope.tryFilesDirective?.arguments ?? ["$uri", "$uri/", "=404"]
+        guard !isInErrorPage, paths.last == "=404",
+            var page = scope.peek("error_page").first(where: \.isNotFoundFallback),
+            page.arguments.contains("="), fallbackLocation(of: page, in: scope) != nil
+        else { return }
+        page.receipt.consume()
+        (page.name, page.arguments) = ("try_files", Array(paths.dropLast() + page.arguments.suffix(1)))
+        scope = scope.entering([page])
     }
 
     /// The routing steps of the named location that a `try_files` in `scope` falls back to.
@@ -108,9 +122,7 @@ extension NginxImporter {
     /// The named proxy location that `try_files` falls back to, if any.
     private func fallbackLocation(of tryFiles: NginxDirective, in scope: NginxScope) -> NginxLocation? {
         guard let last = tryFiles.arguments.last, !last.hasPrefix("=") else { return nil }
-        let named = scope.definitions("location").filter { $0.firstArgument == last }.last
-        let found = last.hasPrefix("@") ? named.map { NginxLocation($0) } : nil
-        guard let found, found.isProxied, !scope.isDirectlyInside(found) else {
+        guard let found = scope.namedLocation(last), found.isProxied, !scope.isDirectlyInside(found) else {
             return nil
         }
         return found

@@ -71,8 +71,7 @@ extension NginxImporter {
         let rules = mediaTypes(in: scope).rules + (settings["response_rules"]?.elements ?? [])
         settings["response_rules"] = rules.isEmpty ? nil : .list(rules)
         if !scope.isOn("etag", default: true) { settings.append(["etag"], to: ["response_headers", "remove"]) }
-        settings.addMissingEntries(from: errorPageSettings(in: scope, servesStaticFiles: true))
-        settings["intercept_errors"] = nil
+        addErrorPages(to: &settings, in: scope, servesStaticFiles: true)
         settings["compression"] = compressionSetting(in: scope)
         settings["rate_limit"] = rateLimitSetting(in: scope)
         settings["client_limit"] = clientLimitSetting(in: scope)

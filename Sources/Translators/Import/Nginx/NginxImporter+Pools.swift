@@ -285,7 +285,7 @@ extension NginxImporter {
         if !scope.isOn(kind + "verify") {
             tls["verify"] = "false"
         } else {
-            tls["ca"] = scope.lastDirective(kind + "trusted_certificate").map { .text($0.firstArgument) }
+            tls["ca"] = scope.lastDirective(kind + "trusted_certificate").map { .text(resolvePath($0.firstArgument)) }
             if tls["ca"] != nil {
                 tls["verify_depth"] = .text(scope.lastDirective(kind + "verify_depth")?.firstArgument ?? "1")
             }
@@ -299,8 +299,8 @@ extension NginxImporter {
             tls["server_name"] = .text(name)
         }
         if scope.lastDirective(kind + "protocols")?.arguments == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
-        tls["certificate"] = scope.lastDirective(kind + "certificate").map { .text($0.firstArgument) }
-        tls["key"] = scope.lastDirective(kind + "certificate_key").map { .text($0.firstArgument) }
+        tls["certificate"] = scope.lastDirective(kind + "certificate").map { .text(resolvePath($0.firstArgument)) }
+        tls["key"] = scope.lastDirective(kind + "certificate_key").map { .text(resolvePath($0.firstArgument)) }
         return tls
     }
 

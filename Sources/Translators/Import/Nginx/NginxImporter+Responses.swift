@@ -7,7 +7,7 @@ extension NginxImporter {
     ///
     /// `rewritesHost`: Whether the backend receives a different Host than the client sent.
     func responseSettings(in scope: NginxScope, rewritesHost: Bool) -> Settings {
-        var settings = errorPageSettings(in: scope)
+        var settings = Settings()
         settings["compression"] = compressionSetting(in: scope)
         settings["rewrite_back"] = locationAndCookieRewrites(in: scope, rewritesHost: rewritesHost)
         return settings
@@ -17,41 +17,97 @@ extension NginxImporter {
 
     /// Imports `error_page` and the backend statuses to intercept.
     ///
-    /// `servesStaticFiles`: Skips fallback pages for missing files, which `files.try` handles.
-    func errorPageSettings(in scope: NginxScope, servesStaticFiles: Bool = false) -> Settings {
+    /// `status`: The only status of a fixed response. `servesStaticFiles`: Skips the fallbacks for missing files.
+    func addErrorPages(
+        to settings: inout Settings,
+        in scope: NginxScope,
+        status: Int? = nil,
+        servesStaticFiles: Bool = false
+    ) {
+        guard !isInErrorPage else { return }
+        let isProxied: Bool = status == nil && !servesStaticFiles
+        let intercepts: Bool =
+            isProxied && (scope.isOn("proxy_intercept_errors") || scope.isOn("grpc_intercept_errors"))
         // A proxy generates these 5xx statuses itself, so an error page that covers all four is imported as the `5xx` page.
         let usual: Set = [500, 502, 503, 504]
-        var settings = Settings()
         var statuses: [Int] = []
         for directive in scope.allDirectives("error_page") where !(servesStaticFiles && directive.isNotFoundFallback) {
             // With `auth_request`, the 401 page becomes the login URL.
             if directive.arguments.dropLast().contains("401"), scope.isOn("auth_request") { continue }
-            var codes = directive.arguments.dropLast().compactMap(Int.init)
-            guard !codes.isEmpty, codes.count == directive.arguments.count - 1, codes.allSatisfy({ 400...599 ~= $0 }),
-                let path = errorPageFile(directive.arguments.last ?? "", in: scope)
-            else {
-                let advice =
-                    "unsupported error page: set error_pages to files that end in .html, .json or .txt"
-                diagnostics.add(.notImported, directive.text, at: directive.position, advice)
-                continue
+            // The first page for a status wins.
+            var codes: [Int] = directive.errorStatuses.filter { 400...599 ~= $0 && !statuses.contains($0) }
+            let page: String = directive.arguments.last ?? ""
+            let possible: [Int] = directive.errorStatuses.filter { code in
+                status.map { $0 == code }
+                    ?? (intercepts || code >= 494 || [400, 401, 408, 413, 429].contains(code)
+                        || servesStaticFiles && 403...416 ~= code)
             }
-            codes = statusesThatMayShow(directive, among: codes, in: scope)
+            let isURL: Bool = page.contains(#/^https?:\/\/[^$]*$/#)
+            let path: String? = errorPageFile(page, in: scope)
+            if !possible.isEmpty, !isURL && path == nil || possible.contains(where: { $0 < 400 || 494...497 ~= $0 }) {
+                let advice = "unsupported error page: set error_pages to files that end in .html, .json or .txt"
+                // With `=`, the page is the route's actual response.
+                let breaks: Bool = directive.arguments.contains("=") && status != nil
+                diagnostics.add(breaks ? .broken : .notImported, directive.text, at: directive.position, advice)
+            }
+            guard isURL || path != nil else { continue }
+            if !isURL { codes = statusesThatMayShow(directive, among: codes, in: scope) }
             statuses += codes
+            for code in codes where possible.contains(code) {
+                let headers: Setting = isURL ? ["location": .text(page)] : [:]
+                let newStatus: Int =
+                    directive.newErrorStatus ?? (isURL ? 302 : directive.arguments.contains("=") ? 200 : code)
+                settings.changeError(
+                    code,
+                    to: newStatus,
+                    headers: headers.settings,
+                    skipsBackends: isProxied && !intercepts
+                )
+            }
+            guard let path else { continue }
             let isForAll = usual.isSubset(of: codes)
             for code in codes where !isForAll || code < 500 { settings[["error_pages", "\(code)"]] = .text(path) }
             if isForAll { settings["error_pages.5xx"] = .text(path) }
         }
-        let intercepts = scope.isOn("proxy_intercept_errors") || scope.isOn("grpc_intercept_errors")
         if intercepts, !statuses.isEmpty {
             settings.append(statuses.map { .text("\($0)") }, to: ["intercept_errors"])
         }
-        return settings
+    }
+
+    /// The steps for a fixed error response, which `error_page` may hand to a named location.
+    func errorSteps(for route: ImportedRoute, in scope: NginxScope) -> [RoutingTreeNode] {
+        var route: ImportedRoute = route
+        guard let status = route.fixedStatus, status >= 400, route.actionSettings["respond.body"] == nil else {
+            return [.route(.constant(true), route)]
+        }
+        guard !isInErrorPage,
+            let page = scope.allDirectives("error_page").first(where: { $0.errorStatuses.contains(status) }),
+            let location = scope.namedLocation(page.arguments.last),
+            errorPageFile(location.pathPattern, in: scope) == nil
+        else {
+            addErrorPages(to: &route.settings, in: scope, status: status)
+            return [.route(.constant(true), route)]
+        }
+        isInErrorPage = true
+        defer { isInErrorPage = false }
+        _ = reportUnsupportedDirectives(location.directive.block ?? [])
+        let steps: [RoutingTreeNode] = handlerSteps(of: location, in: scope.serverScope.entering(location))
+        let jump: RoutingTreeNode = RoutingTreeNode.group(.constant(true), steps).changingRoutes {
+            // Without `=`, a response with a body keeps the error's status.
+            guard !page.arguments.contains("="),
+                $0.isProxied || $0.actionSettings["files"] != nil || $0.actionSettings["respond.body"] != nil
+            else { return }
+            $0.settings.append([["status": .text("\(page.newErrorStatus ?? status)")]], to: ["response_rules"])
+        }
+        // Keep a denial, which also matches partial path segments.
+        return [jump] + ([401, 403, 404].contains(status) ? [.route(.constant(true), route)] : [])
     }
 
     /// Omits and reports the statuses whose error page would reach clients that nginx does not let read it.
     private func statusesThatMayShow(_ errorPage: NginxDirective, among statuses: [Int], in scope: NginxScope) -> [Int]
     {
         let page: String = errorPage.arguments.last ?? ""
+        if page.hasPrefix("@") { return statuses }
         let allowed: [Int] =
             isProtected(page, from: scope)
             ? [] : statuses.filter { ![401, 403].contains($0) || isPublic(page, in: scope) }
@@ -67,6 +123,19 @@ extension NginxImporter {
 
     /// The file behind an error page URI, or nil if it is not a static file of a supported type.
     private func errorPageFile(_ page: String, in scope: NginxScope) -> String? {
+        if let named = scope.namedLocation(page) {
+            // A maintenance page is often a named location that rewrites every path to one file.
+            let inner: NginxScope = scope.serverScope.entering(named)
+            let rules: [NginxDirective] = (named.directive.block ?? []).filter {
+                !["root", "internal"].contains($0.name)
+            }
+            guard rules.count == 1, !hasAccessRules(in: inner, missingFrom: NginxScope(enclosingBlocks: [])),
+                let file = rules[0].text.wholeMatch(
+                    of: #/(?:rewrite \^?(?:\(?\.\*\)?\$?)?|try_files) (\/\S+) (?:break|=\d+)/#
+                )
+            else { return nil }
+            return errorPageFile(String(file.output.1), in: NginxScope(enclosingBlocks: [inner.peek("root")]))
+        }
         guard page.hasPrefix("/"), !page.contains("$"),
             [".html", ".htm", ".json", ".txt"].contains(where: page.lowercased().hasSuffix)
         else { return nil }
@@ -135,4 +204,12 @@ extension NginxImporter {
         }
         return settings.isEmpty ? nil : .mapping(settings)
     }
+}
+
+extension NginxDirective {
+    /// The statuses that an `error_page` applies to.
+    var errorStatuses: [Int] { arguments.dropLast().compactMap(Int.init) }
+
+    /// The status after `=` in an `error_page`.
+    fileprivate var newErrorStatus: Int? { arguments.first { $0.hasPrefix("=") }.flatMap { Int($0.dropFirst()) } }
 }

@@ -18,6 +18,7 @@ extension NginxImporter {
         readRequestHeaders(&settings, in: scope, target: target)
         settings.addMissingEntries(from: commonRouteSettings(in: scope))
         settings.addMissingEntries(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
+        addErrorPages(to: &settings, in: scope)
         let mayRetry = pool.flatMap { importedConfig.pool(named: $0) }.map(mayHaveMultipleBackends) ?? true
         settings["retries"] = retrySetting(in: scope, responseTimeout: mayRetry ? settings["timeouts.response"] : nil)
         if let limit = rateLimitSetting(in: scope) { settings["rate_limit"] = limit }

@@ -79,7 +79,7 @@ extension NginxImporter {
 
     /// Returns the routing steps for the requests that a location handles itself, given the scope inside it.
     func handlerSteps(of location: NginxLocation, in scope: NginxScope) -> [RoutingTreeNode] {
-        guard !scope.isOn("internal") else { return [notFoundStep(in: scope)] }
+        guard location.kind == .named || !scope.isOn("internal") else { return [notFoundStep(in: scope)] }
         let block: [NginxDirective] = location.directive.block ?? []
         var scope: NginxScope = scope
         let (steps, isOver): ([RoutingTreeNode], Bool) = rewritePhaseSteps(block, in: &scope, location: location)
@@ -93,7 +93,7 @@ extension NginxImporter {
     func notFoundRoute(in scope: NginxScope) -> ImportedRoute {
         var route = ImportedRoute.responding(withStatus: 404)
         route.settings = commonRouteSettings(in: scope, status: 404)
-        route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]
+        addErrorPages(to: &route.settings, in: scope, status: 404)
         return route
     }
 
@@ -129,8 +129,13 @@ extension NginxImporter {
             switch directive.name {
             case "set": scope.applySetDirective(directive)
             case "return":
+                let route: ImportedRoute = routeForReturnDirective(directive, in: scope, location)
+                // No error page may reopen a route that the importer closed.
                 return (
-                    steps + [.route(.constant(true), routeForReturnDirective(directive, in: scope, location))], true
+                    steps
+                        + (route.comments.isEmpty
+                            ? errorSteps(for: route, in: scope) : [.route(.constant(true), route)]),
+                    true
                 )
             case "rewrite": steps += rewriteSteps(directive, in: scope, location: location)
             case "if":
@@ -184,9 +189,6 @@ extension NginxImporter {
         }
         route.settings = commonRouteSettings(in: scope, status: status ?? 302)
         if case .path(let expression)? = scope.captureGroups { route.pathCaptures.captureRegex = expression }
-        if route.deniesRequests, route.actionSettings["respond.body"] == nil {
-            route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]
-        }
         // Drop any added Content-Type to avoid a duplicate: every local response except a 204 already has one.
         for name in route.settings["response_headers.add"]?.settings.entries.map(\.key) ?? []
         where name.lowercased() == "content-type" && status != 204 {

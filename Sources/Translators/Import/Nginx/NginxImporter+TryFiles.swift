@@ -56,7 +56,7 @@ extension NginxImporter {
         guard let directive = scope.allDirectives("error_page").last(where: \.isNotFoundFallback) else { return }
         guard let pages = fallbackPaths(for: directive.arguments.last ?? "", in: root, scope: scope) else {
             let advice: String = "unsupported or protected fallback page: if it is public, add it to files.try"
-            diagnostics.add(.notImported, directive.text, at: directive.position, advice)
+            diagnostics.add(.broken, directive.text, at: directive.position, advice)
             return
         }
         let paths: [String] = root.tryFilesPaths.isEmpty ? Route.Files.defaultTryPaths : root.tryFilesPaths

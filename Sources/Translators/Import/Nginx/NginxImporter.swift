@@ -17,6 +17,8 @@ final class NginxImporter {
     var healthChecksByPool: [String: NginxDirective] = [:]
     /// The number of nested nginx internal redirects that the importer is currently following.
     var internalRedirectDepth = 0
+    /// Whether the importer is following an `error_page`, after which nginx applies no further ones.
+    var isInErrorPage: Bool = false
     /// The longest chain of internal redirects to follow before assuming a loop.
     ///
     /// The limit in nginx is ten.
@@ -33,7 +35,7 @@ final class NginxImporter {
     func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         let expander: NginxIncludeExpander = try NginxIncludeExpander(files: files, environment: environment)
         let main: [NginxDirective] = expander.directives
-        baseDirectory = expander.baseDirectory.path
+        baseDirectory = environment.absoluteDirectory(expander.baseDirectory.path)
         importedConfig.comments += diagnostics.recordAndMakeYAMLComments(for: expander.diagnostics)
         let http =
             main.filter { $0.name == "http" }.flatMap { $0.block ?? [] }

@@ -108,6 +108,11 @@ struct NginxScope {
         serverIndex.locations(selectedFor: path).reduce(serverScope) { $0.entering($1) }
     }
 
+    /// The location with a name such as `@app`.
+    func namedLocation(_ name: String?) -> NginxLocation? {
+        serverIndex.locations(definedAs: name ?? "").last { $0.kind == .named }
+    }
+
     /// Returns the fixed path that a named location such as `@app` rewrites to, if that `rewrite` is its only directive.
     ///
     /// Any other argument is returned unchanged.

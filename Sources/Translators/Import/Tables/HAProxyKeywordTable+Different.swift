@@ -3,7 +3,6 @@
 extension HAProxyKeywordTable {
     private static let scriptingAdvice = "scripting is not supported"
     private static let bodyFilterAdvice = "Apus forwards bodies unchanged"
-    private static let errorPageAdvice = "clients get the default or backend error pages; set error_pages"
     private static let tcpCheckAdvice = "this health check only opens a connection"
     private static let responseRulesAdvice = "to modify responses, set response_rules for the routes"
     private static let cacheAdvice = "Apus has no cache: put nginx, Varnish or another cache behind Apus"
@@ -46,9 +45,8 @@ extension HAProxyKeywordTable {
         "http-response set-log-level": .changed(unfilteredAccessLogAdvice),
         "load-server-state-from-file": .changed("weights and maintenance states in the file are not imported"),
         "unique-id-header": .handled, "unique-id-format": .changed("Apus generates random request IDs"),
-        "errorfiles": .notImported(errorPageAdvice), "errorloc": .notImported(errorPageAdvice),
-        "errorloc302": .notImported(errorPageAdvice),
-        "errorloc303": .notImported(errorPageAdvice), "http-error": .notImported(errorPageAdvice),
+        "errorfiles": .handled, "errorloc": .handled, "errorloc302": .handled, "errorloc303": .handled,
+        "http-error": .handled, "ssl-load-extra-del-ext": .handled, "ssl-load-extra-files": .handled,
         "filter": .byArguments { words in
             // An HAProxy SPOE filter calls an external agent that may enforce access control, so deny requests instead of ignoring it.
             ["spoe"].contains(words.first)
@@ -162,7 +160,6 @@ extension HAProxyKeywordTable {
     /// The import rules for families of HAProxy keywords that share a prefix, such as `tune.`.
     static let rulesByKeywordPrefix: [(String, DirectiveImportRule)] = [
         ("tune.", .unneeded("Apus grows its buffers and tables as needed")),
-        ("ssl-load-", .notImported("use files that contain the certificate, chain and key")),
         ("ssl-", .changed(tlsProfileAdvice)),
         ("profiling", .unneeded("only affects profiling")),
         ("httpclient.", .unneeded("Apus has no scripting, so it needs no HTTP client for scripts")),
