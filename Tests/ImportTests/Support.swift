@@ -40,7 +40,7 @@ struct Imported {
     }
     /// The remarks on directives that were not imported exactly.
     var remarks: [String] {
-        outcome.diagnostics.filter { $0.severity != .unneeded }.map {
+        outcome.diagnostics.filter { ![.unneeded, .mayBreak].contains($0.severity) }.map {
             "\($0.position.line) \($0.severity) \($0.directive)"
         }
     }

@@ -48,6 +48,10 @@ package struct ImportDiagnostic: Hashable, Sendable {
 
     /// The advice for an unknown directive whose name does not suggest access control.
     static let unknownAdvice: String = "has no known equivalent, and was not checked for safety"
+    /// The advice for a proxy that passed on any Upgrade protocol.
+    static let upgradeAdvice: String =
+        "Apus upgrades only to WebSocket: list other protocols, such as spdy/3.1 or tcp, in 'upgrades'"
+
     /// The advice for a directive with bytes that were replaced by U+FFFD.
     static let encodingAdvice: String = "this text is not valid UTF-8: convert the file with iconv and import again"
 }

@@ -67,7 +67,9 @@ package struct Importer {
         case .envoy: config = try EnvoyImporter(diagnostics: diagnostics).importConfig(of: files)
         }
         config.trustDownstreamProxies(diagnostics, sourceProxyName: format.displayName)
+        config.reportProxyTrust(diagnostics, at: FilePosition(file: files[0].name, line: 1))
         config.omitMissingFiles(environment, diagnostics, reportingAt: FilePosition(file: files[0].name, line: 1))
+        for index in config.pools.indices { config.pools[index].spreadRequestsWithoutHashKey() }
         config.resolveRelativeServerPorts()
         config.addMissingSectionsAndHoistSettings(diagnostics)
         SettingRangeAdjuster(diagnostics: diagnostics, position: FilePosition(file: files[0].name, line: 1))
@@ -84,9 +86,15 @@ package struct Importer {
             firstInputFile: files[0].name
         )
         .removeInvalidSettings(&config)
-        let order = diagnostics.recordedDiagnostics.enumerated().sorted {
-            ($0.element.severity, $0.offset) < ($1.element.severity, $1.offset)
-        }
+        // A directive with a caveat is not also listed under "nothing to do".
+        let all: [ImportDiagnostic] = diagnostics.recordedDiagnostics
+        let reported: Set<String> = Set(
+            all.filter { $0.severity != .unneeded }.map { "\($0.position) \($0.directive)" }
+        )
+        let order = all.filter { $0.severity != .unneeded || !reported.contains("\($0.position) \($0.directive)") }
+            .enumerated().sorted {
+                ($0.element.severity, $0.offset) < ($1.element.severity, $1.offset)
+            }
         return Outcome(
             generatedYAML: YAMLWriter.render(config),
             diagnostics: order.map(\.element),

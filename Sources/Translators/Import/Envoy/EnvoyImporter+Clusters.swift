@@ -169,11 +169,11 @@ extension EnvoyImporter {
         var settings = Settings()
         let failures = detection["consecutive_5xx"] ?? detection["consecutive_gateway_failure"]
         settings["consecutive_failures"] = failures?.text.map { .text($0) }
-        if detection["consecutive_5xx"] != nil { settings["statuses"] = "500-599" }
-        settings["base_ejection"] = detection["base_ejection_time"]?.durationSetting
+        if detection["consecutive_5xx"] != nil || failures == nil { settings["statuses"] = "500-599" }
+        settings["base_ejection"] = detection["base_ejection_time"]?.durationSetting ?? "30s"
         settings["max_ejection"] = detection["max_ejection_time"]?.durationSetting
-        settings["max_ejected_percent"] = detection["max_ejection_percent"]?.text.map { .text($0) }
-        return settings.isEmpty ? nil : .mapping(settings)
+        settings["max_ejected_percent"] = detection["max_ejection_percent"]?.text.map { .text($0) } ?? "10"
+        return .mapping(settings)
     }
 
     // MARK: TLS

@@ -19,6 +19,10 @@ extension EnvoyImporter {
                 }
                 let action =
                     header["append_action"]?.text ?? (header["append"]?.text == "false" ? "OVERWRITE" : "APPEND")
+                if action == "OVERWRITE_IF_EXISTS" || value.uppercased().contains("(:PATH)") {
+                    let advice: String = "Apus sets this header even if it is absent, and omits the query from :path"
+                    diagnostics.add(.changed, name, at: filePosition(ofLine: header.line), advice)
+                }
                 let (template, unsupported) = Self.translateVariables(value)
                 for variable in unsupported {
                     diagnostics.add(
@@ -68,16 +72,20 @@ extension EnvoyImporter {
     /// A value with Envoy's variables (`%…%`) replaced by those of Apus, and the variables without an equivalent.
     private static func translateVariables(_ text: String) -> (template: String, unsupported: [String]) {
         let names = [
-            "DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT": "client_ip", "DOWNSTREAM_REMOTE_ADDRESS": "client_ip",
+            "DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT": "client_ip",
             "DOWNSTREAM_LOCAL_PORT": "port", "DOWNSTREAM_PEER_SUBJECT": "certificate_subject",
         ]
         var unsupported: [String] = []
         let template = text.replacing(#/%([A-Z_]+)(?:\(([^)]*)\))?%/#) { match in
             let name = String(match.output.1)
+            if name == "DOWNSTREAM_REMOTE_ADDRESS" { return "${client_ip}:${client_port}" }
             if name == "REQ", let header = match.output.2 {
-                return ["X-REQUEST-ID": "${request_id}", ":AUTHORITY": "${host}", ":PATH": "${path}"][
-                    header.uppercased()
-                ] ?? "${header:\(header)}"
+                let known: [String: String] = [
+                    "X-REQUEST-ID": "${request_id}", ":AUTHORITY": "${host}", ":PATH": "${path}",
+                    ":SCHEME": "${scheme}",
+                ]
+                if let variable = known[header.uppercased()] { return variable }
+                if !header.contains(where: ":?".contains) { return "${header:\(header)}" }
             }
             if let variable = names[name] { return "${\(variable)}" }
             unsupported.append(String(match.output.0))

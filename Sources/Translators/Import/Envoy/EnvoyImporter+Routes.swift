@@ -252,10 +252,13 @@ extension EnvoyImporter {
             route.settings["rewrite.host"] = .text(name)
         }
         if action["auto_host_rewrite"]?.isTrue ?? false, let pool = route.poolNames.first,
-            let backend = importedConfig.pools.first(where: { $0.name == pool })?.settings["backends"]?.elements.first
+            let backends = importedConfig.pools.first(where: { $0.name == pool })?.settings["backends"]?.elements
         {
-            let address = backend.text ?? backend.settings["address"]?.text
-            route.settings["rewrite.host"] = address.map { .text(String($0.prefix { $0 != ":" })) }
+            let hosts: Set<Substring?> = Set(
+                backends.map { ($0.text ?? $0.settings["address"]?.text)?.prefix { $0 != ":" } }
+            )
+            route.settings["rewrite.host"] =
+                hosts.count > 1 ? "${backend_host}" : hosts.first?.map { .text(String($0)) }
         }
         route.settings["upgrades"] = Self.allowedUpgrades(in: action)
         if let policy = action["retry_policy"] ?? virtualHost["retry_policy"] {
@@ -302,6 +305,7 @@ extension EnvoyImporter {
 
     private func readHashPolicy(_ action: EnvoyValue, _ route: ImportedRoute) {
         guard let policy = action["hash_policy"]?.elements.first, let pool = route.poolNames.first else { return }
+        if policy["connection_properties", "source_ip"]?.isTrue == true { hashKeysByPool[pool] = "client_ip" }
         if let name = policy["header", "header_name"]?.text { hashKeysByPool[pool] = ["header": .text(name)] }
         if let name = policy["cookie", "name"]?.text { hashKeysByPool[pool] = ["cookie": .text(name)] }
         if let name = policy["query_parameter", "name"]?.text { hashKeysByPool[pool] = .text("${query:\(name)}") }
@@ -328,7 +332,7 @@ extension EnvoyImporter {
         for reason in (policy["retry_on"]?.text ?? "").split(separator: ",").map({ $0.drop { $0 == " " } }) {
             switch reason {
             case "5xx": reasons += ["connect_failure", "reset", "500", "502", "503", "504"]
-            case "gateway-error": reasons += ["502", "503", "504"]
+            case "gateway-error": reasons += ["connect_failure", "reset", "502", "503", "504"]
             case "connect-failure", "refused-stream": reasons.append("connect_failure")
             case "reset": reasons += ["connect_failure", "reset"]
             case "retriable-4xx": reasons.append("409")

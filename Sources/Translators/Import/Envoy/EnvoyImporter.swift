@@ -45,13 +45,24 @@ final class EnvoyImporter {
         if importedConfig.listeners.contains(where: { $0.kind == .http }) {
             importedConfig.comments += [
                 "No x-envoy-* headers are sent to backends or clients.",
+                "A POST that reached a backend is retried only with retries.non_idempotent.",
                 "timeouts.response ends when the response starts; Envoy's timeout covered the whole response.",
             ]
         }
         for index in importedConfig.pools.indices {
             let algorithm = importedConfig.pools[index].settings["algorithm"]?.text
             guard ["consistent_hash", "maglev"].contains(algorithm) else { continue }
-            importedConfig.pools[index].settings["hash_key"] = hashKeysByPool[importedConfig.pools[index].name]
+            let name: String = importedConfig.pools[index].name
+            importedConfig.pools[index].settings["hash_key"] = hashKeysByPool[name].flatMap {
+                $0 == "client_ip" ? nil : $0
+            }
+            guard hashKeysByPool[name] == nil, !importedConfig.listeners.isEmpty else { continue }
+            diagnostics.add(
+                .changed,
+                "cluster \(name)",
+                at: filePosition(ofLine: 1),
+                "without a hash_policy, Apus hashes the client IP instead of picking at random"
+            )
         }
         return importedConfig
     }

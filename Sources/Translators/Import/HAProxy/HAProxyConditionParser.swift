@@ -124,6 +124,7 @@ struct HAProxyConditionParser {
             default: values.append(word)
             }
         }
+        if values.isEmpty, words.contains("-f") { return .constant(false) }
         if values.contains(where: { $0.contains("\u{FFFD}") }) { return .unknown(words.joined(separator: " ")) }
         return specialCaseCondition(for: fetch, aclValues: values) ?? condition(
             for: fetch,

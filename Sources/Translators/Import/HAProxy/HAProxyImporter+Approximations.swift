@@ -21,7 +21,9 @@ extension HAProxyImporter {
                 if let advice = line.adviceIfUnread(in: section) {
                     diagnostics.add(.notImported, line.text, at: line.position, advice)
                 }
-                if let advice = line.behaviorDifference(in: section) {
+                if let advice = line.behaviorDifference(in: section) ?? line.caveat(among: sections)
+                    ?? line.fetchCaveat(in: section)
+                {
                     diagnostics.add(.changed, line.text, at: line.position, advice)
                 }
             }
@@ -31,9 +33,14 @@ extension HAProxyImporter {
             SimplifiedPathRewrite($0.arguments[0], $0.arguments[1].replacing("\\1", with: "$1"))
         }
         var all = Array(rewrites.compactMap(\.unanchoredRegexWarning).prefix(1))
+        if let mode = lines.first(where: { $0.words == ["mode", "http"] }) {
+            diagnostics.add(.mayBreak, mode.text, at: mode.position, ImportDiagnostic.upgradeAdvice)
+            all.append("without timeout http-request, request headers must arrive within 10s")
+        }
         let differences = [
             (["monitor-uri"], "monitor-uri also matches URLs with a query; its response has no body or added headers"),
             (["url_param", "urlp"], "query parameters are decoded, may omit '=', and are separated only by '&'"),
+            ([" maxconn "], "at most queue.limit requests, by default 1024, wait for full servers"),
             (["cook(", "cook_"], "conditions test only the first cookie of a name"),
         ]
         for (markers, difference) in differences
@@ -63,6 +70,51 @@ extension HAProxyLine {
         case (_, "stick store-response"): "Apus has no stick tables: review 'sticky' for the pool"
         default: nil
         }
+    }
+
+    /// Describes the case in which a line that is otherwise imported exactly, or is unneeded, behaves differently.
+    fileprivate func caveat(among sections: [HAProxySection]) -> String? {
+        let first: String = arguments.first ?? ""
+        switch keyword {
+        case "http-reuse" where first == "never":
+            return
+                "clients share backend connections, except after an NTLM or Negotiate login; keepalive: 0 prevents that, but breaks such logins"
+        case "capture", "http-request capture", "http-response capture", "http-after-response capture", "log-format-sd":
+            return "this value is not logged: add request headers to log.access.format"
+        case "log-tag": return "set log.syslog.tag"
+        case "grace": return "set drain.notice"
+        case "tune.h2.max-concurrent-streams": return "set limits.concurrent_streams for the listener"
+        case "clitcpka-idle", "srvtcpka-idle":
+            return "to change the delay of two minutes, set net.ipv4.tcp_keepalive_time"
+        case "stats socket" where first.contains(":"): return "programs that use this port must switch to the admin API"
+        case "chroot"
+        where sections.flatMap(\.lines).contains {
+            $0.keyword == "server" && HAProxyServer($0, common: []).address.hasPrefix("unix:")
+        }:
+            return "prepend this directory to the paths of the backends' Unix sockets"
+        case "option redispatch" where first == "0", "no" where arguments.last == "redispatch":
+            return "Apus retries failed connections on another backend, also for sticky sessions"
+        case "server", "default-server", "server-template":
+            if word(after: "init-addr")?.contains(".") == true { return "init-addr is ignored: the name must resolve" }
+            return ["pool-max-conn", "pool-purge-delay", "max-reuse"].contains { word(after: $0) == "0" }
+                ? "Apus reuses backend connections: set keepalive: 0 for the pool to close them" : nil
+        default: return nil
+        }
+    }
+
+    /// Describes how a sample fetch in this line differs from its translation.
+    fileprivate func fetchCaveat(in section: HAProxySection) -> String? {
+        let text: String = text
+        if text.contains("ssl_c_s_dn"), !text.contains("ssl_c_s_dn(") {
+            return "Apus writes a subject as CN=a,O=b, not as /O=b/CN=a"
+        }
+        if text.contains(",url_dec") { return "url_dec is ignored" }
+        if text.contains("hdr("), text.contains(#/hdr\([\w-]+,-?\d/#), !text.contains("set-src") {
+            return "Apus reads the whole header, not one occurrence"
+        }
+        if text.contains("ssl_ver ") { return "Apus tests only whether the client uses TLS, not the version" }
+        return words[0] == "http-request" && deniesClients && textWithACLDefinitions(of: section).contains("ssl_fc_sni")
+            ? "Apus tests the Host header instead of the SNI name" : nil
     }
 
     /// Describes how Apus behaves differently from HAProxy for this line, or returns nil if typical requests are unaffected.

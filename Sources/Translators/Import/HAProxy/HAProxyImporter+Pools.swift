@@ -44,9 +44,11 @@ extension HAProxyImporter {
         addDefaultServerTimeouts(section, servers, to: &pool.settings)
         for server in servers { readConnectionOptions(server, &pool) }
         if let other = servers.first(where: {
-            $0.valuelessOptions.contains("ssl") != servers[0].valuelessOptions.contains("ssl")
+            $0.valuelessOptions.symmetricDifference(servers[0].valuelessOptions).contains {
+                $0 == "ssl" || $0.hasPrefix("send-proxy")
+            }
         }) {
-            let advice = "a pool cannot mix TLS and plaintext backends: move this server to a separate pool"
+            let advice = "all backends of a pool share TLS and send_proxy: move this server to a separate pool"
             pool.comments.append(diagnostics.add(.broken, other.line.text, at: other.line.position, advice))
         }
         readPassiveHealth(servers, &pool)
@@ -137,7 +139,10 @@ extension HAProxyImporter {
             pool.settings["tls"] = tlsSetting(of: server, sni: server.options["sni"])
         }
         if server.options["proto"] == "h2" || server.options["alpn"]?.hasPrefix("h2") ?? false {
-            pool.settings["protocol"] = "h2"
+            let negotiates: Bool = pool.settings["tls"] != nil && server.options["alpn"]?.contains("http/1") == true
+            pool.settings["protocol"] = negotiates ? "auto" : "h2"
+        } else if server.options["proto"] == "fcgi" {
+            diagnostics.add(.broken, server.line.text, at: server.line.position, "only HTTP backends are supported")
         }
         if server.valuelessOptions.contains("send-proxy") { pool.settings["send_proxy"] = "v1" }
         if server.valuelessOptions.contains(where: { $0.hasPrefix("send-proxy-v2") }) {

@@ -7,7 +7,10 @@ extension HAProxyRuleTranslator {
     func translateRedirectRule(_ line: HAProxyLine, optionValue: (String) -> String?) -> ImportedRoute? {
         let status = optionValue("code").flatMap(Int.init) ?? 302
         var route: ImportedRoute?
-        let slash = line.words.contains("append-slash") ? "/" : ""
+        let slash =
+            line.words.contains("append-slash")
+            ? "${map:\(mapTranslator.generatedMaps.registerMap(key: "${path}", matching: "[^/]$", value: "/", preferredName: "slash"))}"
+            : ""
         // Some HAProxy configurations add response headers by putting a line break in the redirect target. This cannot
         // be imported, so respond with 501.
         if (optionValue("location") ?? optionValue("prefix"))?.contains("\\n") ?? false {
@@ -23,7 +26,7 @@ extension HAProxyRuleTranslator {
         if let scheme = optionValue("scheme") {
             route = ImportedRoute(actionSettings: Settings())
             route?.actionSettings["redirect.scheme"] = .text(scheme)
-            if !slash.isEmpty { route?.actionSettings["redirect.path"] = "${path}/" }
+            if !slash.isEmpty { route?.actionSettings["redirect.path"] = .text("${path}" + slash) }
             if line.words.contains("drop-query") { route?.actionSettings["redirect.strip_query"] = "true" }
             if status != 301 { route?.actionSettings["redirect.status"] = .text("\(status)") }
         } else if let target = optionValue("location"),

@@ -269,7 +269,7 @@ struct HAProxyRuleTranslator {
             return localResponse(
                 for: line,
                 optionValue: value,
-                status: value("deny_status") ?? value("status") ?? "403"
+                status: value("deny_status") ?? value("status") ?? (line.keyword.hasSuffix("tarpit") ? "500" : "403")
             )
         case "tcp-request connection", "tcp-request session", "tcp-request content":
             let action = line.arguments.first?.prefix { $0 != "(" }.description ?? ""
@@ -317,7 +317,7 @@ struct HAProxyRuleTranslator {
                     diagnostics.add(.returns501, line.text, at: line.position, "unsupported sample fetch")
                 )
             }
-            route.actionSettings["respond.body"] = .text(body)
+            route.actionSettings["respond.body"] = .text(body.replacing("\\n", with: "\n").replacing("\\r", with: "\r"))
         }
         if let type = optionValue("content-type") { route.actionSettings["respond.headers.content-type"] = .text(type) }
         var rest = line.words.prefix { $0 != "if" && $0 != "unless" }

@@ -5,7 +5,7 @@ extension HAProxySection {
     private static let dependentPrefixes: [String] = [
         "acl", "mode", "no", "log", "option httplog", "option tcplog", "option forwardfor", "ca-base", "crt-base",
         "hash-", "compression type", "stick store-request", "tcp-request inspect-delay", "stats ", "default-server",
-        "redispatch", "option http-use-htx", "prealloc-fd", "ssl-load-",
+        "redispatch", "option http-use-htx", "prealloc-fd", "ssl-load-", "http-reuse",
     ]
     /// The prefixes of actions that only store values for other rules.
     private static let storingActions: [String] = ["set-var", "unset-var", "track-sc", "sc-"]

@@ -72,6 +72,7 @@ struct HAProxyServer {
                 text += " \(value)"
             } else {
                 valuelessOptions.insert(word)
+                if word == "enabled" { valuelessOptions.remove("disabled") }
                 valuelessOptions.remove(word.hasPrefix("no-") ? String(word.dropFirst(3)) : "no-" + word)
             }
             switch option.rule.resolved(forArguments: options[word].map { [$0] } ?? []) {

@@ -33,6 +33,24 @@ extension ImportedConfig {
         }
     }
 
+    /// Reports the listeners that trust no downstream proxy, or guessed ones, where the source proxy trusted any client.
+    func reportProxyTrust(_ diagnostics: ImportDiagnosticCollector, at position: FilePosition) {
+        func report(_ advice: String, where applies: (Listener) -> Bool) {
+            let names: String = listeners.filter(applies).map(\.name).joined(separator: ", ")
+            if !names.isEmpty { diagnostics.add(.mayBreak, "listener \(names)", at: position, advice) }
+        }
+        report(
+            "if a CDN or another proxy is in front, list it in trusted_proxies, or backends lose its X-Forwarded-* headers"
+        ) {
+            $0.kind == .http && $0.routes.contains(where: \.isProxied) && $0.settings["trusted_proxies"] == nil
+        }
+        for key in ["trusted_proxies", "accept_proxy"] {
+            report("\(key) lists the private networks: replace them with your proxies' addresses") {
+                $0.settings[key]?.elements.starts(with: Self.privateNetworks.elements.prefix(3)) == true
+            }
+        }
+    }
+
     /// Whether the route matches on X-Forwarded-* headers or passes their values to backends.
     private func usesForwardedHeaders(_ route: ImportedRoute) -> Bool {
         func isForwardedHeader(_ header: String) -> Bool {

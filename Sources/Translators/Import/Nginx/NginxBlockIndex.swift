@@ -27,6 +27,11 @@ final class NginxBlockIndex {
     )
     /// Paths that the block's locations match, at any depth.
     private(set) lazy var samplePaths: [String] = samplePaths(below: "")
+    /// The directives at any depth, by name.
+    private(set) lazy var descendantsByName: [String: [NginxDirective]] = Dictionary(
+        grouping: directivesByName.values.joined().flatMap { [$0] + $0.descendants },
+        by: \.name
+    )
     private var indexFilesMatchedByRegex: [String: [String]] = [:]
     private var selectedLocationsByPath: [String: [NginxLocation]] = [:]
     private var requestsByFallback: [[String]: [NginxDirective?: [String]]] = [:]

@@ -73,7 +73,10 @@ enum NginxBuiltinVariables {
         // map's result at run time.
         if let map = scope.mapName(of: name).map({ RequestCondition.Subject.map($0) }) {
             if expectedPattern.isEmpty { return .not(.condition(map, [.anything])) }
-            return .condition(map, [parseMatchPattern(expectedPattern, isHost: false)])
+            var pattern: StringMatchPattern = parseMatchPattern(expectedPattern, isHost: false)
+            if isMapKey, pattern.kind == .exact, pattern.text.contains(where: \.isLetter) { pattern.ignoresCase = true }
+            guard pattern.matches("") == true else { return .condition(map, [pattern]) }
+            return .any([.condition(map, [pattern]), .not(.condition(map, [.anything]))])
         }
         return conditionOnBuiltinVariable(
             named: name,
@@ -97,14 +100,17 @@ enum NginxBuiltinVariables {
             return expectedPattern.isEmpty ? isValid : expectedPattern == "1" ? .not(isValid) : .constant(false)
         }
         var pattern = parseMatchPattern(expectedPattern, isHost: conditionSubject(forVariable: name) == .host)
+        func either(_ value: String, if condition: ConditionExpression, else other: String) -> ConditionExpression {
+            let results: [Bool] = [value, other].map { matchesLiteral($0, expectedPattern, ignoresCase: isMapKey) }
+            return results[0] == results[1] ? .constant(results[0]) : results[0] ? condition : .not(condition)
+        }
         switch name {
-        case "scheme":
-            return pattern.text == "https" ? .secure : pattern.text == "http" ? .not(.secure) : .unknown(nginxTemplate)
-        case "https": return pattern.text.isEmpty ? .not(.secure) : .secure
+        case _ where scope.isPeerAddress(name): return .unknown(nginxTemplate)
+        case "scheme": return either("https", if: .secure, else: "http")
+        case "https": return either("on", if: .secure, else: "")
         case "server_port": return Int(pattern.text).map { .port($0) } ?? .unknown(nginxTemplate)
-        case "ssl_client_verify" where pattern.text == "SUCCESS":
-            return .condition(.header("x-forwarded-client-cert"), [.anything])
-        case "ssl_client_verify": return .not(.condition(.header("x-forwarded-client-cert"), [.anything]))
+        case "ssl_client_verify":
+            return either("SUCCESS", if: .condition(.header("x-forwarded-client-cert"), [.anything]), else: "NONE")
         // `$request_uri` includes the query string, but a path match does not. They agree only for a literal prefix, so
         // use a map for other tests.
         case "request_uri" where pattern.kind == .exact || !pattern.text.contains(#/^\^[\w\/\-]*$/#):

@@ -96,7 +96,7 @@ enum NginxConditionTranslator {
         return .any(
             expected.map { expected in
                 // In nginx a missing value is equal to an empty one.
-                guard text.hasPrefix("$"), expected.isEmpty,
+                guard text.hasPrefix("$"), expected.isEmpty, scope.mapName(of: String(text.dropFirst())) == nil,
                     let subject = NginxBuiltinVariables.conditionSubject(forVariable: String(text.dropFirst()))
                 else {
                     let isNever =

@@ -10,6 +10,8 @@ struct NginxDocumentRoot {
     private(set) var aliasedPrefix: String?
     /// A template for the file's path within the document root, or nil to use the request path without any `alias` prefix.
     private(set) var filePathTemplate: String?
+    /// The only request path that finds a file, if the `alias` of a prefix location is a file or is named like one.
+    private(set) var singleFilePath: String?
     /// Whether a precompressed copy of a static file is served if one exists next to it.
     var servesPrecompressed = false
     /// Media types by file extension.
@@ -24,9 +26,7 @@ struct NginxDocumentRoot {
     /// Finds a scope's document root.
     ///
     /// Returns nil if it depends on nginx's build prefix or starts with a variable.
-    ///
-    /// `path`: Makes a path from the nginx configuration absolute.
-    init?(_ scope: NginxScope, path absolute: (String) -> String) {
+    init?(_ scope: NginxScope, _ environment: any ConfigurationEnvironment) {
         guard let directive = scope.rootDirective else { return nil }
         self.directive = directive
         let text = directive.firstArgument
@@ -37,7 +37,14 @@ struct NginxDocumentRoot {
             ? scope.enclosingLocations.last { $0.block?.contains(directive) == true }.map(NginxLocation.init) : nil
         guard text.hasPrefix("/") else { return nil }
         var directory = text
-        switch (isAlias, owner?.kind) {
+        if let owner, owner.isPrefix, !owner.pathPattern.hasSuffix("/"),
+            environment.paths(matching: text + "/.").isEmpty,
+            !environment.paths(matching: text).isEmpty
+                || [text, owner.pathPattern].allSatisfy({ $0.contains(#/\w\.[a-z]+$/#) })
+        {
+            singleFilePath = owner.pathPattern
+        }
+        switch (isAlias, singleFilePath == nil ? owner?.kind : .exact) {
         case (false, _) where !text.contains("$"): break
         case (true, .priorityPrefix), (true, .prefix):
             guard !text.contains("$") else { return nil }

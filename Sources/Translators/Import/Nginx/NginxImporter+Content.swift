@@ -227,7 +227,12 @@ extension NginxImporter {
             if path.hasSuffix("$request_uri") {
                 (path, hasQuery) = (path.dropLast("$request_uri".count) + "$uri", true)
             }
-            guard let text = NginxVariableTranslator(scope: scope).translateVariables(in: path) else { return }
+            guard let text = NginxVariableTranslator(scope: scope).translateVariables(in: path) else {
+                guard let origin = route.origin else { return }
+                return route = .notImplemented(
+                    diagnostics.add(.returns501, origin.directive, at: origin.position, "unsupported variable")
+                )
+            }
             let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
             if parts[0] != "${path}" { route.settings["rewrite.path"] = .text(parts[0]) }
             if !hasQuery, isVerbatim { route.settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }

@@ -9,7 +9,7 @@ extension NginxImporter {
     func staticFileSteps(in scope: NginxScope, location: NginxLocation?, fallbackSteps: [RoutingTreeNode]? = nil)
         -> [RoutingTreeNode]?
     {
-        guard var directory = NginxDocumentRoot(scope, path: resolvePath), let directive = directory.directive else {
+        guard var directory = NginxDocumentRoot(scope, environment), let directive = directory.directive else {
             return nil
         }
         var route = ImportedRoute(actionSettings: Settings())
@@ -44,7 +44,7 @@ extension NginxImporter {
         (scope.enclosingLocations.last ?? scope.rootDirective)?.receipt.consume()
         directory.servesPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
         directory.mediaTypesByExtension = mediaTypes(in: scope).typesByExtension
-        reportDotfiles(directive, in: scope, location: location)
+        if directory.singleFilePath == nil { reportDotfiles(directive, in: scope, location: location) }
         reportIndexAndFallbackRedirects(in: directory, scope: scope, location: location)
         if fallbackSteps == nil { addIndexPageHeaderRules(&route, directory, in: scope, location: location) }
         route.actionSettings["files"] = .mapping(directory.filesSettings)
@@ -53,6 +53,9 @@ extension NginxImporter {
             route.pathCaptures.captureRegex = expression
         }
         route.origin = directive.origin
+        if let path = directory.singleFilePath {
+            return [.route(.condition(.path, [.exact(path)]), route), notFoundStep(in: scope)]
+        }
         if let paths = directory.tryPathsForDirectories {
             var forDirectories: ImportedRoute = route
             forDirectories.comments = []

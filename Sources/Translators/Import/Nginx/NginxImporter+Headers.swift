@@ -32,7 +32,9 @@ extension NginxImporter {
             let (name, value) = (header.firstArgument.lowercased(), header.arguments[1])
             let certain = scope.uniqueExpansion(value, keepsMapVariables: true) ?? value
             if Self.hopByHopHeaders.contains(name) { continue }
-            if Self.nginxValuesOfHeadersSetByApus[name]?.contains(certain) ?? false {
+            if Self.nginxValuesOfHeadersSetByApus[name]?.contains(certain) ?? false,
+                !scope.isPeerAddress(String(certain.dropFirst()))
+            {
                 importedConfig.passesForwardedHeaders =
                     importedConfig.passesForwardedHeaders || certain.contains(#/^\$(http|proxy)_x_forwarded/#)
                 Self.exemptFromRemoval(header: name, in: &settings)

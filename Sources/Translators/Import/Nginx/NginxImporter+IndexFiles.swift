@@ -161,7 +161,7 @@ extension NginxImporter {
             return diagnostics.add(.returns501, directive.text, at: directive.position, advice)
         }
         if file.locations.last.map(scope.isDirectlyInside) != true,
-            NginxDocumentRoot(scope.scope(for: file.path), path: resolvePath)?.path != root.path
+            NginxDocumentRoot(scope.scope(for: file.path), environment)?.path != root.path
         {
             reportBehaviorDifference(
                 directive,

@@ -106,9 +106,7 @@ extension NginxImporter {
 
     private func readHashBalancing(_ hash: NginxDirective, _ scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
         let isConsistent = hash.arguments.contains("consistent")
-        let subject = NginxBuiltinVariables.conditionSubject(
-            forVariable: String(hash.firstArgument.filter { !"${}".contains($0) })
-        )
+        let subject = scope.subject(ofKey: hash.firstArgument)
         pool.settings["algorithm"] = subject == .client && !isConsistent ? "ip_hash" : "consistent_hash"
         switch subject {
         case .client: break
@@ -295,7 +293,7 @@ extension NginxImporter {
             ?? (poolNamesByUpstream[target.authority] == nil ? nil : target.authority)
         if let name, ["$host", "$http_host", "$ssl_server_name"].contains(name) {
             tls["server_name"] = "${host}"
-        } else if let name, !name.contains("$"), name.contains(".") {
+        } else if let name, !name.contains("$"), name.contains(".") || name != target.authority {
             tls["server_name"] = .text(name)
         }
         if scope.lastDirective(kind + "protocols")?.arguments == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }
@@ -330,6 +328,7 @@ extension NginxImporter {
             }
         }
         settings["expected_statuses"] = "200-399"
+        settings["unhealthy_threshold"] = settings["unhealthy_threshold"] ?? "1"
         pool.settings["health_check"] = .mapping(settings)
     }
 }

@@ -179,6 +179,18 @@ extension NginxImporter {
 
     // MARK: Location and cookie rewriting
 
+    /// Imports `proxy_redirect default` for a backend that may name its own address although it gets another Host.
+    func addDefaultProxyRedirect(to settings: inout Settings, in scope: NginxScope, target: NginxProxyPassTarget) {
+        let rules: [String] = scope.peek("proxy_redirect").map(\.firstArgument)
+        guard rules.isEmpty || rules.contains("default"), settings["rewrite.host"]?.text != target.defaultHostHeader,
+            poolNamesByUpstream[target.authority] == nil, let url = scope.peek("proxy_pass").last?.firstArgument,
+            !url.contains("$"), !url.contains("unix:"), let location = scope.enclosingLocations.last
+        else { return }
+        let (old, new): (String, String) =
+            target.path == nil ? (url + "/", "/") : (url, NginxLocation(location).pathPattern)
+        settings[["rewrite_back", "locations", old]] = .text(new)
+    }
+
     private func locationAndCookieRewrites(in scope: NginxScope, rewritesHost: Bool) -> Setting? {
         var settings = Settings()
         let keys = [

@@ -106,6 +106,7 @@ extension NginxImporter {
             Self.hostCondition(of: entry.server).map { RoutingTreeNode.group($0, entry.steps) }
         }
         steps.append(.group(.constant(true), entries[main].steps))
+        steps.insert(contentsOf: Self.exactNameSteps(of: ordered.map(\.element) + [entries[main]]), at: 0)
         let assembly = RoutingTreeFlattener(
             listenerInfo: .init(usesTLS: isSecure, port: listen.port),
             diagnostics: diagnostics
@@ -148,6 +149,19 @@ extension NginxImporter {
             return [.exact(name)]
         }
         return patterns.isEmpty ? nil : .condition(.host, patterns)
+    }
+
+    /// Steps for the exact names that a wildcard or regex of an earlier server would otherwise take.
+    private static func exactNameSteps(of entries: [ServerListenPair]) -> [RoutingTreeNode] {
+        var earlier: [StringMatchPattern] = []
+        return entries.compactMap { entry in
+            guard case .condition(let host)? = hostCondition(of: entry.server) else { return nil }
+            defer { earlier += host.patterns.filter { $0.kind != .exact } }
+            let taken: [StringMatchPattern] = host.patterns.filter { name in
+                name.kind == .exact && earlier.contains { $0.matches(name.text) == true }
+            }
+            return taken.isEmpty ? nil : .group(.condition(.host, taken), entry.steps)
+        }
     }
 
     /// The sort key of a `server` block: exact names come first, then wildcards from longest to shortest, then regexes.

@@ -19,6 +19,7 @@ extension NginxImporter {
         settings.addMissingEntries(from: commonRouteSettings(in: scope))
         settings.addMissingEntries(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
         addErrorPages(to: &settings, in: scope)
+        addDefaultProxyRedirect(to: &settings, in: scope, target: target)
         let mayRetry = pool.flatMap { importedConfig.pool(named: $0) }.map(mayHaveMultipleBackends) ?? true
         settings["retries"] = retrySetting(in: scope, responseTimeout: mayRetry ? settings["timeouts.response"] : nil)
         if let limit = rateLimitSetting(in: scope) { settings["rate_limit"] = limit }
@@ -140,9 +141,7 @@ extension NginxImporter {
         if rate.hasSuffix("m") { settings["per"] = "1m" }
         let burst = value("burst", of: limit).flatMap(Int.init) ?? 0
         settings["burst"] = .text("\(min(burst, Int.max - 1) + 1)")
-        switch NginxBuiltinVariables.conditionSubject(
-            forVariable: String(definition.firstArgument.filter { !"${}".contains($0) })
-        ) {
+        switch scope.subject(ofKey: definition.firstArgument) {
         case .client: settings["key"] = "client_ip"
         case .path: settings["key"] = "path"
         case .header(let name): settings["key.header"] = .text(name)

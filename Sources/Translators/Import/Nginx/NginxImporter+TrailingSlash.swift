@@ -17,7 +17,16 @@ extension NginxImporter {
             let scope: NginxScope = match.locations.reduce(serverScope) { self.scope(inside: $1, enclosedBy: $0) }
             if match.kind == .redirect, !scope.isOn("internal") {
                 let headers: Settings = commonRouteSettings(in: scope, status: 301)
-                if let index = redirects.firstIndex(where: { $0.headers == headers }) {
+                if !scope.isOn("absolute_redirect", default: true),
+                    var route = NginxVariableTranslator(scope: scope).redirect(
+                        to: RouteMatchBuilder.percentEncoded(path) + "/",
+                        status: 301,
+                        keepsQuery: true
+                    )
+                {
+                    route.settings = headers
+                    groups.append(([.route(.constant(true), route)], [path]))
+                } else if let index = redirects.firstIndex(where: { $0.headers == headers }) {
                     redirects[index].paths.append(path)
                 } else {
                     redirects.append((headers, [path]))

@@ -45,7 +45,7 @@ extension NginxImporter {
     func stepsProtectingIndexFiles(ofSkipped tryFiles: NginxDirective, in scope: NginxScope, location: NginxLocation?)
         -> [RoutingTreeNode]
     {
-        guard var root = NginxDocumentRoot(scope, path: resolvePath) else { return [] }
+        guard var root = NginxDocumentRoot(scope, environment) else { return [] }
         root.try(tryFiles.arguments.dropLast())
         root.indexFiles.removeAll(where: Self.isScript)
         return stepsProtectingIndexFiles(of: &root, in: scope, location: location)
@@ -88,7 +88,7 @@ extension NginxImporter {
         -> NginxDocumentRoot?
     {
         guard !isUnsafeToServeAsFile(path, in: scope),
-            let target = NginxDocumentRoot(scope.scope(for: path), path: resolvePath)
+            let target = NginxDocumentRoot(scope.scope(for: path), environment)
         else { return nil }
         return target.path == root.path && target.aliasedPrefix == root.aliasedPrefix ? target : nil
     }

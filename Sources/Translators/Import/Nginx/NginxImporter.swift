@@ -56,6 +56,7 @@ final class NginxImporter {
         importedConfig.add(maps: generatedMaps.mapsByName.merging(maps) { first, _ in first })
         for stream in main where stream.name == "stream" { readStreamBlock(stream.block ?? []) }
         readResolver(in: main)
+        reportCaveats(in: main)
         for listen in main + main.flatMap(\.descendants) where listen.name == "listen" {
             guard listen.arguments.contains("quic") else { continue }
             diagnostics.add(
@@ -129,6 +130,7 @@ final class NginxImporter {
     private func addNginxDifferencesComment(httpBlock: [NginxDirective]) {
         let routes = importedConfig.listeners.filter { $0.kind == .http }.flatMap(\.routes)
         var all: [String] = []
+        if !routes.isEmpty { all.append("unless set, clients time out after 10s (headers), 30s (body) and 60s (idle)") }
         if routes.contains(where: \.isProxied) { all.append("Apus forwards headers with underscores") }
         if routes.contains(where: { $0.actionSettings["respond.headers.content-type"] != nil }) {
             all.append("the 'return' directive sends the same Content-Type regardless of the path's extension")
@@ -147,7 +149,7 @@ final class NginxImporter {
             all += [
                 "directories without an index page are treated as not found instead of 403",
                 "a missing try_files fallback gets 404 even if its location has another fallback",
-                "directory redirects have a relative Location",
+                "directory redirects have a relative Location", "symlinks that leave the root are not followed",
                 "static files use current media types, such as text/javascript",
                 "range responses have Accept-Ranges", "412 responses include Last-Modified",
                 "methods other than GET and HEAD get 405 for missing files and directories, too",
@@ -198,6 +200,9 @@ final class NginxImporter {
             rewrites.compactMap { SimplifiedPathRewrite($0.firstArgument, $0.arguments[1]).unanchoredRegexWarning }
                 .prefix(1)
         )
+        if directives.contains(where: { $0.text.contains("$server_port") }) {
+            all.append("in headers, $server_port is the port that the client requested")
+        }
         let namedValue = #/\$\{?(arg|cookie)_/#
         if directives.contains(where: { $0.text.contains("$") && $0.text.contains(namedValue) }) {
             all.append("argument and cookie names are case-sensitive, and cookie values lose their quotes")

@@ -140,6 +140,9 @@ struct NginxScope {
         return []
     }
 
+    /// The directives with this name anywhere in the outermost block.
+    func occurrences(_ name: String) -> [NginxDirective] { blockIndexes.first?.descendantsByName[name] ?? [] }
+
     /// The effective `allow` and `deny` directives, in order.
     var addressRules: [NginxDirective] { blockIndexes.last { !$0.addressRules.isEmpty }?.addressRules ?? [] }
 
@@ -219,7 +222,8 @@ struct NginxScope {
     /// The name of the Apus map that computes a variable, if any.
     func mapName(of variable: String) -> String? {
         generatedMapNamesByVariable[variable]
-            ?? (mapsByVariable[variable] == nil ? nil : NginxMapTranslator.mapName(of: variable))
+            ?? (mapsByVariable[variable] == nil
+                ? headerSpellingsMapName(of: variable) : NginxMapTranslator.mapName(of: variable))
     }
 
     /// Registers the Apus map for a variable.
@@ -235,7 +239,8 @@ struct NginxScope {
                 possibleValuesByVariable[name] = nil
             }
         }
-        for geo in block where geo.name == "geo" && geo.arguments.count == 1 {
+        for geo in block where geo.name == "geo" {
+            guard let proxies = geo.arguments.count == 1 ? [] : valuesForTrustedPeers(in: geo) else { continue }
             let networks = NginxGeoBlock(geo).entries.filter { $0.name.contains(".") || $0.name.contains(":") }
             // In a `geo` block, the network with the longest prefix wins.
             let ordered = networks.enumerated().sorted { one, other in
@@ -245,8 +250,9 @@ struct NginxScope {
                 return left != right ? left > right : one.offset < other.offset
             }
             let otherwise = (geo.block ?? []).last { $0.name == "default" }?.firstArgument ?? ""
-            possibleValuesByVariable[String(geo.firstArgument.drop { $0 == "$" })] =
-                ordered.map(\.element).map { entry in
+            possibleValuesByVariable[String(geo.arguments[geo.arguments.count - 1].drop { $0 == "$" })] =
+                proxies
+                + ordered.map(\.element).map { entry in
                     let when = ConditionExpression.condition(
                         .client,
                         [.exact(CIDRNotation.clearingHostBits(entry.name))]

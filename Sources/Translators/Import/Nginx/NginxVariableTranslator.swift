@@ -27,7 +27,7 @@ struct NginxVariableTranslator {
         "remote_user": "user",
     ]
     /// The nginx variables without an Apus equivalent that are written as `-` in an imported access log format.
-    private static let alwaysEmptyVariables: Set = ["connection", "connection_requests", "msec", "pipe", "gzip_ratio"]
+    static let alwaysEmptyVariables: Set = ["connection", "connection_requests", "msec", "pipe", "gzip_ratio"]
 
     /// Converts nginx variables to Apus variables.
     ///
@@ -53,6 +53,7 @@ struct NginxVariableTranslator {
     }
 
     private func translateVariable(named variable: String, isForAccessLog: Bool) -> String? {
+        if scope.isPeerAddress(variable) { return nil }
         if isForAccessLog, let name = Self.logVariablesByNginxName[variable] { return "${\(name)}" }
         if isForAccessLog, Self.alwaysEmptyVariables.contains(variable) { return "-" }
         if let name = Self.routeVariablesByNginxName[variable] { return "${\(name)}" }
@@ -118,6 +119,9 @@ struct NginxVariableTranslator {
         {
             return literalRedirect(target, status, keepsQuery: keepsQuery)
         }
+        if !scope.isOn("absolute_redirect", default: true), !target.contains("://") {
+            return literalRedirect(target, status, keepsQuery: keepsQuery)
+        }
         var settings = Settings()
         let (scheme, host, port, written) = Self.urlComponents(of: target)
         if let scheme, scheme != "$scheme" { settings["scheme"] = .text(scheme) }
@@ -177,7 +181,10 @@ struct NginxVariableTranslator {
 
     /// A response whose Location header is the target as written.
     private func literalRedirect(_ target: String, _ status: Int, keepsQuery: Bool) -> ImportedRoute? {
-        var target = target.replacing("$request_uri", with: "$uri?$args").replacing("$is_args", with: "?")
+        // A snippet has no enclosing blocks, and cannot use the map that `$is_args` needs.
+        var target =
+            scope.enclosingBlocks.isEmpty
+            ? target.replacing("$request_uri", with: "$uri?$args").replacing("$is_args", with: "?") : target
         var query = ""
         if keepsQuery, target.hasSuffix("?") {
             target.removeLast()

@@ -85,9 +85,7 @@ enum HAProxyKeywordTable {
         "option http-buffer-request": .mappedKey(.pool, "request_buffering", .constant("true")),
         "option abortonclose": .mappedKey(.pool, "abort_on_close", .constant("true")),
         "timeout queue": .mappedKey(.pool, "queue.timeout", .haproxyDuration),
-        // `http-reuse never` turns off backend keep-alive, because clients must not share a connection if the backend
-        // authenticates connections, as with NTLM.
-        "http-reuse": .mappedKey(.pool, "keepalive", DirectiveValueConverter { $0.first == "never" ? "0" : nil }),
+        "http-reuse": .handled,
         "retries": .mappedKey(
             .pool,
             "retries",

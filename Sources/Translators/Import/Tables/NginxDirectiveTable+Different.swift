@@ -61,7 +61,7 @@ extension NginxDirectiveTable {
         ),
         "ignore_invalid_headers": ruleIfDirectiveIsOff(.changed("Apus rejects requests with invalid headers with 400")),
         "chunked_transfer_encoding": ruleIfDirectiveIsOff(.changed("in Apus, responses of unknown length are chunked")),
-        "absolute_redirect": ruleIfDirectiveIsOff(.changed("Apus sends relative redirects as written")),
+        "absolute_redirect": ruleIfDirectiveIsOff(.handled),
         "server_name_in_redirect": ruleUnlessDirectiveIsOff(.changed("in Apus, redirects keep the requested host")),
         "port_in_redirect": ruleIfDirectiveIsOff(.changed("in Apus, redirects to a path keep the requested port")),
         "charset_map": .notImported(bodyFilterAdvice), "source_charset": .notImported(bodyFilterAdvice),

@@ -155,7 +155,7 @@ enum NginxDirectiveTable {
             "algorithm",
             DirectiveValueConverter { words in
                 words.contains { $0.hasPrefix("least_time") }
-                    ? "least_time" : words.contains("least_conn") ? "least_connections" : "random"
+                    ? "least_time" : words.contains("two") ? "least_connections" : "random"
             }
         ),
         "hash": .handled, "sticky": .handled, "include": .handled,

@@ -1,0 +1,63 @@
+import ApusConfiguration
+
+// Reports the cases in which a directive that is otherwise imported exactly, or is unneeded, behaves differently.
+extension NginxImporter {
+    /// Log variables that Apus lacks or measures differently.
+    private static let approximateLogVariables: Set<String> = NginxVariableTranslator.alwaysEmptyVariables.union([
+        "bytes_sent", "request_length", "upstream_status", "upstream_response_time",
+    ])
+
+    func reportCaveats(in main: [NginxDirective]) {
+        let all: [NginxDirective] = main + main.flatMap(\.descendants)
+        for directive in all {
+            if let advice = Self.caveat(of: directive, among: all) { reportBehaviorDifference(directive, advice) }
+            if directive.name == "proxy_set_header", directive.firstArgument.lowercased() == "upgrade",
+                !["", "websocket"].contains(directive.arguments.last?.lowercased())
+            {
+                diagnostics.add(.mayBreak, directive.text, at: directive.position, ImportDiagnostic.upgradeAdvice)
+            }
+        }
+    }
+
+    private static func caveat(of directive: NginxDirective, among all: [NginxDirective]) -> String? {
+        let (text, first): (String, String) = (directive.text, directive.firstArgument)
+        let size: Int = UnitConverter.parseSize(first) ?? 0
+        switch directive.name {
+        case "user" where all.contains { $0.name != "listen" && $0.firstArgument.contains("unix:") }:
+            return "the apus user needs access to the backends' Unix sockets"
+        case "client_header_buffer_size" where size > 32 << 10: return "set limits.header_size for the listener"
+        case "proxy_buffer_size", "grpc_buffer_size":
+            return size > 64 << 10 ? "Apus replaces a response with over 64KiB of headers with 502" : nil
+        case "client_body_in_file_only" where first == "on": return "Apus does not store request bodies"
+        case "ssl_session_cache" where first == "off": return "Apus resumes TLS sessions"
+        case "server_tokens" where first.contains(where: \.isLetter) && !["on", "off", "build"].contains(first):
+            return "to send a Server header, set response_headers"
+        case "disable_symlinks" where first == "off": return "Apus follows only symlinks within the document root"
+        case "log_format":
+            let names: [String] = NginxBuiltinVariables.variables(in: text).map(\.name).filter(
+                approximateLogVariables.contains
+            )
+            return names.isEmpty ? nil : "Apus logs - or a similar value for \(names.joined(separator: ", "))"
+        case "proxy_set_header" where text.contains("$proxy_add_x") && first.lowercased() != "x-forwarded-for":
+            return "this header gets only the client IP, not the list of proxies"
+        case "map" where first == "$request_uri" && !directive.descendants.contains { $0.name.contains("?") }:
+            return "the map ignores the query, so it also matches URLs that have one"
+        case "proxy_ssl_name", "grpc_ssl_name":
+            let isKnown: Bool = ["$host", "$http_host", "$ssl_server_name", "$proxy_host"].contains(first)
+            return isKnown || !first.contains("$") ? nil : "unsupported variable: set tls.server_name for the pool"
+        case "upstream" where !directive.descendants.contains { $0.name == "queue" }:
+            return directive.descendants.contains { $0.text.contains("max_conns=") && !$0.text.contains("max_conns=0") }
+                ? "if all servers are full, requests wait for queue.timeout and get 503, instead of 502 at once" : nil
+        case "limit_req" where text.contains("burst=") && !text.contains("nodelay"):
+            return "Apus forwards a burst at once, as with nodelay"
+        case "limit_req_zone", "limit_conn_zone":
+            return first.contains(#/^\$(http_(?!host)|cookie_)\w+$/#)
+                ? "requests without this key are limited by client IP, whereas nginx exempts them" : nil
+        case "mirror" where first != "off":
+            return "the copy has the backend's path, and bodies over mirror.body_size are not mirrored"
+        case "if" where directive.descendants.map(\.name) == ["root"]:
+            return "this root is ignored: add a route with 'match' and 'files'"
+        default: return nil
+        }
+    }
+}
