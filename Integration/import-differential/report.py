@@ -29,6 +29,8 @@ DIRECTIVE_ASPECTS = {
     r"header X-Out": {"backend x-out"},
     r"^errorfile": {"body"},
 }
+# A phrase in the remarks, and the aspect that it accounts for in all sites.
+GENERAL_ASPECTS = {"in 'upgrades'": "backend upgrade", "trusted_proxies": "backend x-forwarded-proto"}
 
 
 class Report:
@@ -39,6 +41,9 @@ class Report:
         self.tests_truth = any("if ($http_x_in)" in line for line in lines.values())
         self.splits_header = any(re.search(r"\bhdr\(x-in", line) for line in lines.values())
         self.rewritten_prefixes: list[str] = re.findall(r"rewrite \^(/\w+)(?:/\(|\(/)\.\*\)", "\n".join(lines.values()))
+        self.general_aspects = {aspect for phrase, aspect in GENERAL_ASPECTS.items() if phrase in remarks}
+        if "absolute_redirect off;" in lines.values():
+            self.comments = self.comments.replace("is relative", "")
         self.statuses: set[str] = set()
         self.tests_original_path = False
         self.directives: list[str] = []
@@ -47,7 +52,7 @@ class Report:
                 if status := {"now returns 501": "501", "now denied": "403"}.get(kind):
                     self.statuses.update([status, *re.findall(r"return (4\d\d)", lines[number])])
                     self.tests_original_path |= "fixed responses test the original path" in rest
-                else:
+                elif kind != "may break":
                     self.directives.append(lines[number])
 
     def mentions(self, phrase: str) -> bool:
@@ -79,4 +84,4 @@ class Report:
             aspects -= {"client x-reply"}
         for directive in self.directives:
             aspects -= next((affected for pattern, affected in DIRECTIVE_ASPECTS.items() if re.search(pattern, directive)), aspects)
-        return sorted(aspects)
+        return sorted(aspects - self.general_aspects)

@@ -6,11 +6,12 @@ from pathlib import Path
 
 PATHS = [
     "/", "/a", "/a/", "/a/x", "/a/b", "/a/b/", "/a/b/x.png", "/ax", "/b", "/b/", "/b/x", "/b/x/", "/b/X.PNG", "/c/x.png", "/a/missing",
-    "/b/missing",
+    "/b/missing", "/robots.txt",
 ]
 UNUSUAL_PATHS = ["/a/x%2Fy", "/a/x%20y", "/b/%C3%A9", "/%61/x", "/a/x%3Fy", "/b/x%25", "/a//x", "/a/./x", "/a/../b/x", "/a/x+y;z"]
 QUERIES = ["", "", "?k=one", "?j=1&k=two", "?k=a%20b+c"]
 HEADERS = ["", "", "X-In: one\r\n", "X-In: ONE\r\n", "X-In: 0\r\n", "X-In: two, one\r\n", "Cookie: j=1; k=one\r\n"]
+HEADERS += ["X_In: one\r\n", "X-Forwarded-Proto: https\r\n", "Upgrade: tcp\r\nConnection: upgrade\r\n"]
 
 NGINX_LOCATIONS = ["/a/", "/a/b/", "/b", "^~ /b/", "= /a", "= /b/x", r"~ \.png$", r"~* \.png$", "~ ^/a/(.*)$"]
 NGINX_NESTED_LOCATIONS = {
@@ -29,6 +30,11 @@ NGINX_REWRITES = [
     "^/a/(.+)$ /c?p=$1", "^ /c$uri",
 ]
 NGINX_RETURNS = ["403", "404", "204", "301 /c/", "302 https://$host$request_uri", "307 /c$uri$is_args$args", "302 /c?from=$request_uri"]
+NGINX_ERROR_PAGES = ["404 = @other", "404 @other", "403 =404 /page.html", "403 404 https://sorry.example/", "404 =200 @other"]
+HAPROXY_ERROR_PAGES = [
+    "errorfile 403 @directory@/page.http", "errorfile 403 @directory@/head.http", "errorloc303 403 /sorry",
+    "http-error status 404 errorfile @directory@/head.http",
+]
 HAPROXY_CONDITIONS = [
     "path_beg /a/", "path_beg /b", "path /a /b/x", "path_end .png", "path_end -i .png", "path_reg ^/a/.$", "path_dir b", "path_sub x",
     "method POST", "hdr(x-in) one", "hdr(x-in) -i one", "hdr(x-in) -m found", "urlp(k) one", "req.cook(k) one", "url_sub k=",
@@ -42,7 +48,8 @@ HAPROXY_ACTIONS = [
     r"replace-path ^/a/(.*) /b/\1",
     r"replace-path ^/b/(.)$ /c/\1/d", r"replace-uri ^/a/(.*) /\1", "set-path %[path,regsub(^/a/,/)]", r"replace-header X-In ^o(.*) O\1",
     "redirect location /c", "redirect prefix /c code 301", "redirect scheme https", "redirect prefix https://new.example drop-query",
-    "return status 200 content-type text/plain string text:fixed",
+    "return status 200 content-type text/plain string text:fixed", "redirect prefix /c drop-query append-slash",
+    "redirect location %[path,map_beg(@directory@/paths.map)] ignore-empty", "deny errorfile @directory@/head.http",
 ]
 
 
@@ -82,6 +89,12 @@ class Site:
         lines += self.maybe(0.1, self.nginx_rewrite())
         intercept = f"proxy_intercept_errors {self.random.choice(['on', 'off'])};"
         lines += self.maybe(0.25, "error_page 403 404 /page.html;", intercept, "location = /page.html { root @directory@; internal; }")
+        other = self.random.choice([f"proxy_pass http://{self.backends[1]}", "return 200 text:other", "return 302 /c/"])
+        lines += self.maybe(0.25, f"error_page {self.random.choice(NGINX_ERROR_PAGES)};", f"location @other {{ {other}; }}")
+        if any("/page.html;" in line for line in lines) and intercept not in lines:
+            lines.append("location = /page.html { root @directory@; internal; }")
+        lines += self.maybe(0.2, "absolute_redirect off;") + self.maybe(0.3, "underscores_in_headers on;")
+        lines += self.maybe(0.1, "location /robots.txt { alias @directory@/page.html; }")
         for location in ["/", *self.random.sample(NGINX_LOCATIONS, self.random.randint(1, 3))]:
             lines += self.nginx_location(location)
         return [*lines, "}"]
@@ -99,6 +112,7 @@ class Site:
             *self.maybe(0.1, f"proxy_set_header Host {pick(['$host', '$http_host', 'inner.example'])};"),
             *self.maybe(0.15, f"add_header X-Reply {pick(NGINX_VALUES)}{pick(['', ' always'])};"),
             *self.maybe(0.1, "proxy_hide_header X-Backend;"),
+            *self.maybe(0.1, "proxy_set_header Upgrade $http_upgrade;", "proxy_set_header Connection upgrade;"),
         ]
 
     def nginx_rewrite(self) -> str:
@@ -120,7 +134,7 @@ class Site:
 
     def haproxy_frontend(self) -> list[str]:
         lines = [f"frontend site{self.seed}", f"bind unix@{self.socket}"]
-        lines += self.maybe(0.2, "errorfile 403 @directory@/page.http")
+        lines += self.maybe(0.4, self.random.choice(HAPROXY_ERROR_PAGES))
         lines += [self.haproxy_rule() for _ in range(self.random.randint(1, 3))]
         lines += [f"use_backend pool{self.seed}-1 {self.haproxy_condition()}", f"default_backend pool{self.seed}-0"]
         for index, backend in enumerate(self.backends):
@@ -146,6 +160,7 @@ def write_configuration(product: str, sites: list[Site], directory: Path) -> tup
     """Writes a configuration and the files that it names, and returns its path and each site's line numbers."""
     (directory / "page.html").write_text("text:page")
     (directory / "page.http").write_text("HTTP/1.1 403 Forbidden\r\nContent-Type: text/html\r\nContent-Length: 9\r\n\r\ntext:page")
+    (directory / "head.http").write_text("HTTP/1.1 410 Gone\r\nX-Error: a\r\nContent-Length: 9\r\n\r\ntext:head")
     (directory / "paths.map").write_text("/a/ first\n/b second\n")
     if product == "nginx":
         lines = [f"daemon off; master_process off; pid {directory}/pid; events {{}}", "http {", "access_log off;"]

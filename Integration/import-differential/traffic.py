@@ -49,10 +49,10 @@ def observe(address: Path, request: Request) -> Observation:
         client.sendall(f"{start}{request.headers}Content-Length: 0\r\nConnection: close\r\n\r\n".encode())
         response = b"".join(iter(lambda: client.recv(65536), b""))
     head, _, body = response.decode(errors="replace").partition("\r\n\r\n")
-    seen = {"status": head[9:12], **header_values(head, ["location", "x-reply", "x-backend"], "client")}
+    seen = {"status": head[9:12], **header_values(head, ["location", "x-reply", "x-backend", "x-error"], "client")}
     if body.startswith("echo:"):
         seen["backend"], seen["backend method"], seen["backend target"] = body.partition(" HTTP/1.")[0].split(" ", 2)
-        seen |= header_values(body, ["host", "cookie", "x-in", "x-out"], "backend")
+        seen |= header_values(body, ["host", "cookie", "x-in", "x-out", "upgrade", "x-forwarded-proto"], "backend")
     elif body.startswith("text:"):
         seen["body"] = body
     return seen
