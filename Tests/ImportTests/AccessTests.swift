@@ -18,7 +18,7 @@ import Testing
         let imported = try nginx(
             "server { listen 80; location /in/ { \(directive) proxy_pass http://10.0.0.1; } location / { return 200; } }"
         )
-        #expect(imported.outcome.diagnostics.contains { $0.severity == .denied })
+        #expect(imported.diagnostics.contains { $0.severity == .denied })
         let route = try #require(imported.configuration.listeners[0].routes.first { $0.match.path == .prefix("/in") })
         guard case .respond(let response) = route.target else { return #expect(Bool(false), "\(imported.yaml)") }
         #expect(response.status == 403)
@@ -131,7 +131,7 @@ import Testing
             "\(imported.yaml)"
         )
         #expect(imported.yaml.contains("- match: {path: /out}\n        respond: {status: 403}"))
-        #expect(imported.outcome.diagnostics.filter { $0.severity == .denied }.count == 2)
+        #expect(imported.diagnostics.filter { $0.severity == .denied }.count == 2)
     }
 
     @Test("unsupported Envoy access filters deny all requests")
@@ -178,7 +178,7 @@ import Testing
                 imported.yaml.contains("client_certificates: {ca: /ca.pem, crl: /gone.pem"),
                 "\(imported.yaml)"
             )
-            #expect(imported.outcome.diagnostics.isEmpty)
+            #expect(imported.diagnostics.isEmpty)
         }
     }
 

@@ -29,7 +29,11 @@ import Testing
             }
             """
         )
-        #expect(imported.remarks == ["10 notImported limit_conn all 100"])
+        #expect(
+            imported.remarks == [
+                "10 notImported limit_conn all 100", "4 changed limit_conn_zone $http_x_api_key zone=keys:10m",
+            ]
+        )
         let listeners = imported.configuration.listeners
         let limits = listeners[0].routes.compactMap(\.clientLimit)
         #expect(limits.map(\.maxConnections) == [1, 5, 20], "\(imported.yaml)")

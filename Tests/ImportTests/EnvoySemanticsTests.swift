@@ -119,7 +119,7 @@ import Testing
         let address = "{socket_address: {address: 0.0.0.0, port_value: 81\(socket)}}"
         let imported = try Imported("listeners: [{address: \(address), \(field)}]", "envoy.yaml", from: .envoy)
         #expect(!imported.yaml.contains("0.0.0.0"), "\(imported.yaml)")
-        #expect(imported.remarks == ["1 notImported \(named)"])
+        #expect(imported.remarks == ["1 \(socket.isEmpty ? "notImported" : "broken") \(named)"])
     }
 
     @Test("keeps require_tls and the PROXY protocol")

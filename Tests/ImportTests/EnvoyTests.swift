@@ -129,7 +129,7 @@ import Testing
     )
     func partsOfClusters(part: String, field: String) throws {
         let imported = try imported("[{match: {prefix: /}, route: {cluster: a}}]", clusters: Self.cluster(with: part))
-        #expect(imported.outcome.diagnostics.map(\.directive) == [field])
+        #expect(imported.diagnostics.map(\.directive) == [field])
     }
 
     @Test func importsSlowStartWithoutHealthCheck() throws {
@@ -141,7 +141,7 @@ import Testing
     @Test func reportsUnsupportedRetrySettings() throws {
         let policy = "{retry_on: \"5xx,unavailable\", retry_back_off: {base_interval: 1s}}"
         let imported = try imported("[{match: {prefix: /}, route: {cluster: a, retry_policy: \(policy)}}]")
-        #expect(Set(imported.outcome.diagnostics.map(\.directive)) == ["retry_back_off", "retry_on: unavailable"])
+        #expect(Set(imported.diagnostics.map(\.directive)) == ["retry_back_off", "retry_on: unavailable"])
     }
 
     @Test(arguments: ["{filename: /gone/ca.pem}", "{inline_string: a}"])

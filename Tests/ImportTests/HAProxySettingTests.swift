@@ -69,15 +69,15 @@ import Testing
     @Test("reports an unsupported bind address")
     func addresses() throws {
         let imported = try site("bind abns@front")
-        #expect(imported.remarks == ["4 notImported bind abns@front"])
+        #expect(imported.remarks == ["4 broken bind abns@front"])
         #expect(imported.configuration.listeners.count == 1)
     }
 
-    @Test("http-reuse never disables connection reuse")
+    @Test("http-reuse never keeps the connections that NTLM needs")
     func connections() throws {
         let imported = try site("", backend: "http-reuse never\n    balance uri whole\n    server a 10.0.0.1:80")
         let pool = try #require(imported.configuration.pools.first)
-        #expect(pool.maxIdleConnections == 0 && pool.hashKey == .template("${path}?${query}"), "\(imported.yaml)")
+        #expect(pool.maxIdleConnections > 0 && pool.hashKey == .template("${path}?${query}"), "\(imported.yaml)")
     }
 
     @Test(
@@ -138,7 +138,7 @@ import Testing
         #expect(imported.yaml.contains("tls: {certificates: [/a.pem], minimum_version: 1.3}"), "\(imported.yaml)")
         #expect(imported.yaml.contains(#"tls: {server_name: "${host}", verify: false}"#), "\(imported.yaml)")
         let mixed = try site("", backend: "server a 10.0.0.1:443 ssl verify none\n    server b 10.0.0.3:80")
-        #expect(mixed.remarks == ["9 changed server b 10.0.0.3:80"])
+        #expect(mixed.remarks == ["9 broken server b 10.0.0.3:80"])
     }
 
     @Test("keeps the value of a cookie that ACLs test")

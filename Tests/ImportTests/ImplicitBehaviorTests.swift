@@ -35,7 +35,7 @@ import Testing
         ("error_page 418 = @a; location / { return 418; } location @a { PASS; }", "pool: 10.0.0.1"),
         ("root /www; error_page 404 = @a; location @a { PASS; }", "pool: 10.0.0.1"),
         ("root /www; error_page 503 @a; return 503; location @a { rewrite ^(.*)$ /e.html break; }", "503: /www/e.html"),
-        ("root /www; error_page 403 =404 /e.html; deny all;", "{status: 403}, status: 404"),
+        ("root /www; error_page 403 =404 /e.html; location /a/ { deny all; }", "{status: 403}, status: 404"),
         ("error_page 502 https://b.test/; location / { PASS; }", "proxy-status"),
         ("location /robots.txt { alias /www/robots; }", "{path: /robots}"),
         ("absolute_redirect off; return 302 /a;", "location: /a}"),
@@ -107,6 +107,6 @@ import Testing
 
     @Test func omitsNotesThatNeedNoAction() throws {
         #expect(try server("http2 on; location / { PASS; }").remarks == [])
-        #expect(try !output(listen("global|log-tag a")).contains("nothing to do"))
+        #expect(try !output(listen("global|stats socket :82")).contains("nothing to do"))
     }
 }

@@ -160,7 +160,7 @@ import Testing
             "server { listen 81; location / { proxy_pass http://10.0.0.1; } location /old/ { fastcgi_pass a:9000; } }"
         )
         #expect(code.yaml.contains("- match: {path_prefix: /old}\n        respond: {status: 501}"), "\(code.yaml)")
-        #expect(code.outcome.diagnostics.map(\.severity) == [.returns501])
+        #expect(code.diagnostics.map(\.severity) == [.returns501])
     }
 
     @Test("a map may name another map")
@@ -247,7 +247,7 @@ import Testing
             """
         )
         #expect(!imported.yaml.contains("pool: "), "\(imported.yaml)")
-        #expect(imported.outcome.diagnostics.contains { $0.severity == .returns501 })
+        #expect(imported.diagnostics.contains { $0.severity == .returns501 })
     }
 
     @Test("an invalid TCP condition blocks later routes, but an invalid name is only dropped")
@@ -270,7 +270,7 @@ import Testing
         )
         #expect(imported.configuration.listeners[0].tcpRoutes?.map(\.poolIndex) == [0], "\(imported.yaml)")
         #expect(imported.yaml.contains("match: {sni: a.example}"), "\(imported.yaml)")
-        #expect(imported.outcome.diagnostics.count { $0.severity == .returns501 } == 1)
+        #expect(imported.diagnostics.count { $0.severity == .returns501 } == 1)
     }
 
     @Test("capture groups in a response rule do not affect the path")

@@ -47,7 +47,7 @@ import Testing
             }
             """
         )
-        #expect(imported.remarks == [])
+        #expect(imported.remarks == ["10 changed limit_req zone=a burst=9"])
         let maps = Dictionary(uniqueKeysWithValues: imported.configuration.maps.map { ($0.name, $0) })
         #expect(Set(maps.keys) == ["moved", "inside", "counted"])
         #expect(maps["moved"]?.keyTemplate == "${path}")
@@ -105,7 +105,9 @@ import Testing
             """
         )
         #expect(other.yaml.contains("rate_limit: {requests: 20, per: 10s, key: {header: x-key}}"), "\(other.yaml)")
-        #expect(other.configuration.pools.first { $0.name == "app" }?.hashKey == .template("${query:id}"))
+        #expect(
+            other.configuration.pools.first { $0.name == "app" }?.hashKeyCandidates == [.head(.template("${query:id}"))]
+        )
     }
 
     @Test("imports HAProxy maps in templates and conditions")

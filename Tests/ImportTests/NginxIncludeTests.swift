@@ -118,8 +118,8 @@ import Testing
     @Test(
         "reports input that lacks its original context",
         arguments: [
-            ("server { listen 81; proxy_pass 10.0.0.1:80; }", "1 notImported proxy_pass 10.0.0.1:80"),
-            ("http { stream { server { listen 81; } } }", "1 notImported stream"),
+            ("server { listen 81; proxy_pass 10.0.0.1:80; }", "1 broken proxy_pass 10.0.0.1:80"),
+            ("http { stream { server { listen 81; } } }", "1 broken stream"),
             (
                 "# configuration file /a:\r\nhttp {}\r\n# configuration file /b:\r\ndeny all;",
                 "1 changed output of nginx -T"

@@ -55,7 +55,7 @@ import Testing
         #expect(
             imported.outcome.generatedYAML.contains("FILE MISSING: error_pages: {404: /usr/share/nginx/html/gone.html}")
         )
-        let missing = ["8 notImported error_page 502 @other", "9 notImported error_page 403 =200 /a.html"]
+        let missing = ["8 notImported error_page 502 @other"]
         #expect(imported.remarks == ["1 fileMissing /usr/share/nginx/html/gone.html"] + missing)
     }
 
@@ -128,6 +128,6 @@ import Testing
         )
         #expect(listener.routes.first?.responseSettings.errorPages.map(\.filePath) == ["/b.http"])
         #expect(listener.routes.first?.responseSettings.compression?.mediaTypes == ["image/png"])
-        #expect(imported.remarks == [])
+        #expect(imported.remarks == ["3 changed errorfile 503 /etc/haproxy/errors/503.http"])
     }
 }

@@ -45,7 +45,7 @@ import Testing
             ("server 10.0.0.1 fail_timeout=0;", "", "fail_timeout=0"),
             ("server 10.0.0.1;", "keepalive_timeout 0;", "keepalive_timeout 0"),
             ("server 10.0.0.1; sticky cookie id expires=max;", "", "sticky.cookie.ttl"),
-            ("server 10.0.0.1 max_conns=99999999999;", "", "max_connections"),
+            ("server 10.0.0.1 max_conns=99999999999; queue 9;", "", "max_connections"),
         ]
     )
     func reportedNginxValues(upstream: String, server: String, subject: String) throws {

@@ -38,9 +38,12 @@ struct Imported {
             separator: "\n"
         )
     }
+    /// The diagnostics, without those that depend on the deployment.
+    var diagnostics: [ImportDiagnostic] { outcome.diagnostics.filter { $0.severity != .mayBreak } }
+
     /// The remarks on directives that were not imported exactly.
     var remarks: [String] {
-        outcome.diagnostics.filter { ![.unneeded, .mayBreak].contains($0.severity) }.map {
+        diagnostics.filter { $0.severity != .unneeded }.map {
             "\($0.position.line) \($0.severity) \($0.directive)"
         }
     }

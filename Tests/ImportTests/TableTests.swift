@@ -28,7 +28,7 @@ import Testing
         let imported = try nginx(server.replacing("ROW", with: names.map { "\($0) 7;" }.joined(separator: " ")))
         #expect(try imported.yaml == nginx(server.replacing("ROW", with: "")).yaml)
         #expect(imported.remarks == [])
-        #expect(imported.outcome.diagnostics.map { $0.directive.prefix { $0 != " " } } == names.map { $0[...] })
+        #expect(imported.diagnostics.map { $0.directive.prefix { $0 != " " } } == names.map { $0[...] })
     }
 
     @Test("unneeded HAProxy keywords do not affect the output")
@@ -39,6 +39,6 @@ import Testing
         let imported = try haproxy(text.replacing("ROW", with: names.map { " \($0) 7\n" }.joined()))
         #expect(try imported.yaml == haproxy(text.replacing("ROW", with: "")).yaml)
         #expect(imported.remarks == [])
-        #expect(imported.outcome.diagnostics.map(\.directive) == names.map { "\($0) 7" })
+        #expect(imported.diagnostics.map(\.directive) == names.map { "\($0) 7" })
     }
 }

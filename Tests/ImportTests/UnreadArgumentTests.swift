@@ -16,8 +16,8 @@ import Testing
 
     /// Whether the argument is reported, or the whole directive is rejected.
     private func isReported(line: Int, in imported: Imported) -> Bool {
-        imported.outcome.diagnostics.contains {
-            $0.position.line == line && $0.severity <= .notImported && $0.severity != .mayBreak
+        imported.diagnostics.contains {
+            $0.position.line == line && $0.severity <= .notImported
         }
     }
 
@@ -35,7 +35,7 @@ import Testing
     @Test func eachHAProxyKeyword() throws {
         let lists = "acl, compression type, httpchk, expect, set-header, add-header, replace-header, replace-value"
         for name in names(in: HAProxyKeywordTable.rulesByKeyword, except: lists) {
-            let imported = try haproxy("listen a\n\(name) 1 1 odd\nmode http\nbind :81\nserver a 10.0.0.1:80 check")
+            let imported = try haproxy("listen a\n\(name) 1 1 1 odd\nmode http\nbind :81\nserver a 10.0.0.1:80 check")
             #expect(isReported(line: name == "default-server" ? 5 : 2, in: imported), "\(name)")
         }
     }

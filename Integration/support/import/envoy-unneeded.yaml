@@ -52,8 +52,8 @@ static_resources:
               include_attempt_count_in_response: false
               include_request_attempt_count: false
               routes:
-              - {match: {prefix: /ring/}, route: {cluster: ring}}
-              - {match: {prefix: /maglev/}, route: {cluster: maglev}}
+              - {match: {prefix: /ring/}, route: {cluster: ring, hash_policy: [{header: {header_name: x-key}}]}}
+              - {match: {prefix: /maglev/}, route: {cluster: maglev, hash_policy: [{header: {header_name: x-key}}]}}
               - {match: {prefix: /named/}, route: {cluster: named}}
               - match: {prefix: /}
                 decorator: {operation: shop}

@@ -27,7 +27,8 @@ extension ImportDiagnosticCollector {
         for input in inputs where input.arguments != [] {
             let name: Substring = input.source.directive.prefix { $0 != " " }
             let isCovered: Bool = known[input.source.position, default: []].contains {
-                $0.directive.contains(name) && (input.arguments == nil || ![.changed, .mayBreak].contains($0.severity))
+                $0.directive.contains(name)
+                    && (input.arguments == nil || ![.changed, .mayBreak, .unneeded].contains($0.severity))
             }
             if isCovered { continue }
             let prefix: String = input.arguments.map { $0.joined(separator: " ") + " of " } ?? ""

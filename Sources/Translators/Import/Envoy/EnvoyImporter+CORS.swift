@@ -9,6 +9,7 @@ extension EnvoyImporter {
         for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
             let found = self.corsOrigins(of: match)
             if found.isEmpty {
+                match.consumeAll()
                 diagnostics.add(
                     .notImported,
                     "cors",

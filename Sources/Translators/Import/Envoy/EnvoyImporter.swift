@@ -31,6 +31,10 @@ final class EnvoyImporter {
                 guard let document = try YAMLDocument.read(source.bytes, file: source.name) else { continue }
                 let root: EnvoyValue = EnvoyValue(document)
                 read(root)
+                // An unused secret has no effect in Envoy either.
+                for secret in secretsByName.values where !secret.entries.allSatisfy(\.receipt.isConsumed) {
+                    secret.consumeAll()
+                }
                 diagnostics.report(
                     unread: root.unread.map {
                         UnreadInput(source: .init(directive: $0.key, position: filePosition(ofLine: $0.line)))

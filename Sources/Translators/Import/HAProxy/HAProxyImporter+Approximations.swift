@@ -63,7 +63,8 @@ extension HAProxyLine {
         case ("userlist", "user"), ("userlist", "group"), ("resolvers", "nameserver"), ("global", "log"): nil
         case ("resolvers", "hold") where arguments.first == "valid": nil
         case ("resolvers", _): "review the settings under 'resolver'"
-        case ("userlist", _): ImportDiagnostic.unknownAdvice
+        case ("http-errors", "errorfile"): nil
+        case ("userlist", _), ("http-errors", _): ImportDiagnostic.unknownAdvice
         case (_, "log") where arguments.first != "global": "Apus has one log destination: set log.access and log.syslog"
         case (_, "no") where arguments.first == "log": "all listeners share one access log"
         case ("backend", "http-request set-src"): "set trusted_proxies for the listener"
@@ -79,13 +80,6 @@ extension HAProxyLine {
         case "http-reuse" where first == "never":
             return
                 "clients share backend connections, except after an NTLM or Negotiate login; keepalive: 0 prevents that, but breaks such logins"
-        case "capture", "http-request capture", "http-response capture", "http-after-response capture", "log-format-sd":
-            return "this value is not logged: add request headers to log.access.format"
-        case "log-tag": return "set log.syslog.tag"
-        case "grace": return "set drain.notice"
-        case "tune.h2.max-concurrent-streams": return "set limits.concurrent_streams for the listener"
-        case "clitcpka-idle", "srvtcpka-idle":
-            return "to change the delay of two minutes, set net.ipv4.tcp_keepalive_time"
         case "stats socket" where first.contains(":"): return "programs that use this port must switch to the admin API"
         case "chroot"
         where sections.flatMap(\.lines).contains {

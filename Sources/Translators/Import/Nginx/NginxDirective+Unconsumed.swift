@@ -10,7 +10,7 @@ extension [NginxDirective] {
                 return [arguments] + (directive.block?.unread ?? [])
             }
             let isUnread: Bool = !directive.receipt.isConsumed && directive.needsConsumer(inBlockThatUses: used)
-            return [isUnread ? UnreadInput(source: directive.origin) : arguments]
+            return [arguments] + (isUnread ? [UnreadInput(source: directive.origin)] : [])
         }
     }
 }

@@ -47,7 +47,7 @@ extension NginxImporter {
             if !possible.isEmpty, !isURL && path == nil || possible.contains(where: { $0 < 400 || 494...497 ~= $0 }) {
                 let advice = "unsupported error page: set error_pages to files that end in .html, .json or .txt"
                 // With `=`, the page is the route's actual response.
-                let breaks: Bool = directive.arguments.contains("=") && status != nil
+                let breaks: Bool = directive.arguments.contains("=") && status != nil && status != 403
                 diagnostics.add(breaks ? .broken : .notImported, directive.text, at: directive.position, advice)
             }
             guard isURL || path != nil else { continue }

@@ -87,7 +87,11 @@ extension NginxImporter {
     }
 
     /// A step that responds with 404.
-    func notFoundStep(in scope: NginxScope) -> RoutingTreeNode { .route(.constant(true), notFoundRoute(in: scope)) }
+    func notFoundStep(in scope: NginxScope) -> RoutingTreeNode {
+        var route: ImportedRoute = .responding(withStatus: 404)
+        route.settings = commonRouteSettings(in: scope, status: 404)
+        return errorSteps(for: route, in: scope)[0]
+    }
 
     /// A 404 response with the scope's headers and error pages.
     func notFoundRoute(in scope: NginxScope) -> ImportedRoute {

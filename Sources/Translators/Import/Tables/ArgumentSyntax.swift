@@ -46,7 +46,7 @@ struct ArgumentSyntax {
         "proxy_redirect, proxy_cookie_path, proxy_cookie_domain, proxy_bind, grpc_bind, limit_conn, expires": "2",
         "large_client_header_buffers, error_log, auth_jwt_key_file": "2",
         "if, server_name, index, try_files, error_page, limit_except, valid_referers, log_format": "*",
-        "gzip_types, charset_types, dav_methods, image_filter": "*",
+        "gzip_types, charset_types": "*", "dav_methods, image_filter": "0 off",
         "listen": "1 ssl default_server default proxy_protocol udp ipv6only= http2 quic reuseport deferred bind "
             + "backlog= fastopen= rcvbuf= sndbuf= so_keepalive=",
         "server": "1 weight= max_conns= backup down drain max_fails= fail_timeout= slow_start= service= resolve",

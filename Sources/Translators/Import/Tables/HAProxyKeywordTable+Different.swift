@@ -14,6 +14,8 @@ extension HAProxyKeywordTable {
     private static let packetMarkingAdvice = "packet marking is not supported"
     private static let headerSizeAdvice = "Apus limits headers to 32KiB: set limits.header_size for the listener"
     private static let headerCaseAdvice = "Apus does not adjust the case of header names"
+    private static let captureRule: DirectiveImportRule = .notImported("to log request headers, set log.access.format")
+    private static let probeDelayRule: DirectiveImportRule = .notImported("set net.ipv4.tcp_keepalive_time")
     static let unixSocketAdvice =
         "only the Apus user can connect to the Unix socket: use a systemd socket unit to allow others"
     static let tlsProfileAdvice =
@@ -34,6 +36,11 @@ extension HAProxyKeywordTable {
 
     static let unsupportedKeywordRules: [String: DirectiveImportRule] = [
         "nbproc": .changed("Apus runs one thread per core; start more instances for more processes"),
+        "capture": captureRule, "http-request capture": captureRule, "http-response capture": captureRule,
+        "http-after-response capture": captureRule, "log-format-sd": captureRule,
+        "log-tag": .notImported("set log.syslog.tag"), "grace": .notImported("set drain.notice"),
+        "tune.h2.max-concurrent-streams": .notImported("set limits.concurrent_streams for the listener"),
+        "clitcpka-idle": probeDelayRule, "srvtcpka-idle": probeDelayRule,
         "debug": .changed("set log.level: debug"), "limited-quic": .changed(DirectiveValueConverter.http3Advice),
         "log-steps": .changed("Apus logs each request once, when it completes"),
         "option forceclose": .changed(keepAliveAdvice), "option httpclose": .changed(keepAliveAdvice),

@@ -25,7 +25,7 @@ extension HAProxyKeywordTable {
             daemon, user, group, uid, gid, chroot, pidfile, nbthread, cpu-map, master-worker, node
             description, ulimit-n, strict-limits, zero-warning, localpeer, quiet, set-dumpable
             external-check, insecure-fork-wanted, insecure-setuid-wanted, server-state-file
-            server-state-file-name, server-state-base, grace, thread-groups, thread-group
+            server-state-file-name, server-state-base, thread-groups, thread-group
             bind-process, busy-polling, noepoll, nokqueue, noevports, nopoll, nosplice, nogetaddrinfo, noreuseport
             mworker-max-reloads, set-var, set-var-fmt, close-spread-time, expose-experimental-directives
             numa-cpu-mapping, no-memory-trimming, id, enabled, declare, pp2-never-send-local
@@ -37,7 +37,7 @@ extension HAProxyKeywordTable {
             """
             option splice-auto, option splice-request, option splice-response, option tcp-smart-accept
             option nolinger, option tcp-smart-connect, option tcpka, option clitcpka, option srvtcpka
-            option http-no-delay, clitcpka-cnt, clitcpka-idle, clitcpka-intvl, srvtcpka-cnt, srvtcpka-idle
+            option http-no-delay, clitcpka-cnt, clitcpka-intvl, srvtcpka-cnt
             srvtcpka-intvl, http-request set-nice, http-response set-nice, tcp-response inspect-delay
             """
         ),
@@ -53,10 +53,9 @@ extension HAProxyKeywordTable {
         (
             loggingReason,
             """
-            log-tag, log-send-hostname, log-format-sd, option dontlognull
+            log-send-hostname, option dontlognull
             option log-health-checks, option log-separate-errors, option logasap, option contstats
-            option socket-stats, capture, http-request capture, http-response capture
-            http-after-response capture
+            option socket-stats
             """
         ),
         (
