@@ -52,7 +52,9 @@ def observe(address: Path, request: Request) -> Observation:
     seen = {"status": head[9:12], **header_values(head, ["location", "x-reply", "x-backend", "x-error"], "client")}
     if body.startswith("echo:"):
         seen["backend"], seen["backend method"], seen["backend target"] = body.partition(" HTTP/1.")[0].split(" ", 2)
-        seen |= header_values(body, ["host", "cookie", "x-in", "x-out", "upgrade", "x-forwarded-proto"], "backend")
+        # Apus always sends X-Forwarded-Proto, so it is compared only if the client sent one.
+        forwarded = ["x-forwarded-proto"] if "X-Forwarded" in request.headers else []
+        seen |= header_values(body, ["host", "cookie", "x-in", "x-out", "upgrade", *forwarded], "backend")
     elif body.startswith("text:"):
         seen["body"] = body
     return seen

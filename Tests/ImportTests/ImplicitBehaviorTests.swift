@@ -79,15 +79,12 @@ import Testing
         #expect(imported.outcome.diagnostics.filter(\.needsAction) == [])
     }
 
-    @Test(arguments: [("10.1.0.0/16", true), ("10.2.0.0/16", false)])
-    func peerAddressNeedsAllTrustedProxies(network: String, isServed: Bool) throws {
-        let http = "set_real_ip_from 10.1.0.0/16; real_ip_header X-Forwarded-For; real_ip_recursive on;"
-        let imported = try server(
-            "if ($cdn = 0) { return 403; } location / { PASS; }",
-            http: http + "geo $realip_remote_addr $cdn { default 0; \(network) 1; }"
-        )
-        #expect(imported.yaml.contains("x-forwarded-for: {present: false}") == isServed)
-        #expect(imported.outcome.diagnostics.contains { $0.needsAction } != isServed)
+    @Test(arguments: ["", "set_real_ip_from 10.1.0.0/16; real_ip_header X-Forwarded-For; real_ip_recursive on;"])
+    func peerIsTheClientOnlyWithoutProxies(trust: String) throws {
+        let geo = "geo $realip_remote_addr $cdn { default 0; 10.1.0.0/16 1; }"
+        let imported = try server("if ($cdn = 0) { return 403; } location / { PASS; }", http: trust + geo)
+        #expect(imported.yaml.contains("pool: ") == trust.isEmpty)
+        #expect(output(imported).contains("accept_from") != trust.isEmpty)
     }
 
     @Test func routesThatCannotServeComeFirst() throws {

@@ -33,7 +33,7 @@ extension NginxDirective {
     fileprivate var unreadArguments: [String] {
         ArgumentSyntax.nginx[name, default: ArgumentSyntax()].unread(
             of: arguments,
-            under: NginxDirectiveTable.upstreamRules[name] ?? NginxDirectiveTable.rulesByDirective[name]
+            under: NginxDirectiveTable.rulesByDirective[name] ?? NginxDirectiveTable.upstreamRules[name]
         )
     }
 

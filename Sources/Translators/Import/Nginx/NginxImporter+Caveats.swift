@@ -42,6 +42,21 @@ extension NginxImporter {
             return "this header gets only the client IP, not the list of proxies"
         case "map" where first == "$request_uri" && !directive.descendants.contains { $0.name.contains("?") }:
             return "the map ignores the query, so it also matches URLs that have one"
+        case "geo", "map", "if":
+            if first.contains("$realip_remote_addr"), all.contains(where: { $0.name == "set_real_ip_from" }) {
+                return
+                    "routes cannot test a trusted proxy's address: to admit only proxies, set accept_from for the listener"
+            }
+            if directive.name == "if" {
+                return directive.descendants.map(\.name) == ["root"]
+                    ? "this root is ignored: add a route with 'files'" : nil
+            }
+            let hasUnderscores: Bool =
+                first.contains(#/\$http_(?!user_agent|x_forwarded)\w+_/#)
+                && all.contains {
+                    $0.name == "server" && $0.descendants.contains { $0.text == "underscores_in_headers on" }
+                }
+            return hasUnderscores ? "this lookup follows only the underscores_in_headers of the http block" : nil
         case "proxy_ssl_name", "grpc_ssl_name":
             let isKnown: Bool = ["$host", "$http_host", "$ssl_server_name", "$proxy_host"].contains(first)
             return isKnown || !first.contains("$") ? nil : "unsupported variable: set tls.server_name for the pool"
@@ -55,8 +70,6 @@ extension NginxImporter {
                 ? "requests without this key are limited by client IP, whereas nginx exempts them" : nil
         case "mirror" where first != "off":
             return "the copy has the backend's path, and bodies over mirror.body_size are not mirrored"
-        case "if" where directive.descendants.map(\.name) == ["root"]:
-            return "this root is ignored: add a route with 'match' and 'files'"
         default: return nil
         }
     }

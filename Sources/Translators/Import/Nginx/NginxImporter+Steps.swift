@@ -88,6 +88,10 @@ extension NginxImporter {
 
     /// A step that responds with 404.
     func notFoundStep(in scope: NginxScope) -> RoutingTreeNode {
+        // A named location would not enforce this scope's access rules.
+        if hasAccessRules(in: scope, missingFrom: NginxScope(enclosingBlocks: [])) {
+            return .route(.constant(true), notFoundRoute(in: scope))
+        }
         var route: ImportedRoute = .responding(withStatus: 404)
         route.settings = commonRouteSettings(in: scope, status: 404)
         return errorSteps(for: route, in: scope)[0]

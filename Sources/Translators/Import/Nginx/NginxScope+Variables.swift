@@ -20,11 +20,8 @@ extension NginxScope {
     func headerSpellingsMapName(of variable: String) -> String? {
         let name: String = String(variable.dropFirst("http_".count))
         let standard: [String] = ["x_forwarded_", "x_real_ip", "user_agent", "accept_", "content_", "if_", "sec_"]
-        // A map in the `http` block serves all servers.
-        let switches: [NginxDirective] =
-            enclosingBlocks.count == 1 ? occurrences("underscores_in_headers") : peek("underscores_in_headers")
         guard variable.hasPrefix("http_"), name.contains("_"), !standard.contains(where: name.hasPrefix),
-            switches.contains(where: { $0.firstArgument == "on" })
+            peek("underscores_in_headers").last?.firstArgument == "on"
         else { return nil }
         let key: String = "${header:\(name.replacing("_", with: "-"))}"
         return generatedMaps.registerMap(
@@ -36,16 +33,4 @@ extension NginxScope {
         )
     }
 
-    /// The value of `geo $realip_remote_addr` behind a trusted proxy, or nil unless it is the same for all of them.
-    ///
-    /// Only a trusted proxy's X-Forwarded-For reaches routing, and any other peer is the client itself.
-    func valuesForTrustedPeers(in geo: NginxDirective) -> [ConditionalValue]? {
-        let networks: [NginxDirective] = NginxGeoBlock(geo).entries.filter { $0.name != "default" }
-        guard geo.firstArgument == "$realip_remote_addr", !peek("set_real_ip_from").isEmpty,
-            Set(networks.map(\.arguments)).count == 1,
-            Set(networks.map(\.name)).isSuperset(of: occurrences("set_real_ip_from").map(\.firstArgument)),
-            !occurrences("listen").contains(where: { $0.arguments.contains("proxy_protocol") })
-        else { return nil }
-        return [.init(text: networks[0].firstArgument, when: .condition(.header("x-forwarded-for"), [.anything]))]
-    }
 }

@@ -239,8 +239,7 @@ struct NginxScope {
                 possibleValuesByVariable[name] = nil
             }
         }
-        for geo in block where geo.name == "geo" {
-            guard let proxies = geo.arguments.count == 1 ? [] : valuesForTrustedPeers(in: geo) else { continue }
+        for geo in block where geo.name == "geo" && geo.arguments.count == 1 {
             let networks = NginxGeoBlock(geo).entries.filter { $0.name.contains(".") || $0.name.contains(":") }
             // In a `geo` block, the network with the longest prefix wins.
             let ordered = networks.enumerated().sorted { one, other in
@@ -250,9 +249,8 @@ struct NginxScope {
                 return left != right ? left > right : one.offset < other.offset
             }
             let otherwise = (geo.block ?? []).last { $0.name == "default" }?.firstArgument ?? ""
-            possibleValuesByVariable[String(geo.arguments[geo.arguments.count - 1].drop { $0 == "$" })] =
-                proxies
-                + ordered.map(\.element).map { entry in
+            possibleValuesByVariable[String(geo.firstArgument.drop { $0 == "$" })] =
+                ordered.map(\.element).map { entry in
                     let when = ConditionExpression.condition(
                         .client,
                         [.exact(CIDRNotation.clearingHostBits(entry.name))]
