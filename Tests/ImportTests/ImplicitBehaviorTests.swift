@@ -62,6 +62,14 @@ import Testing
     @Test(arguments: [
         ("http-request redirect location %[path,map(/m.map)] ignore-empty", "maps: {moved: {present: true}}"),
         ("balance hdr(a)", "hash_key: [{header: a}]"), ("http-reuse never", "NTLM"), ("", "list it in trusted_proxies"),
+        ("stick-table type ip size 1k expire 9d|stick on src", "table: {key: client_ip, ttl: 24h, limit: 1024}"),
+        ("stick on url_param(room)", "${query:room}"), ("stick on hdr(a) if TRUE", "if TRUE of stick on"),
+        ("cookie S insert|server b 10.0.0.2:80 maxconn 4", "on_full: wait"),
+        (
+            "cookie S insert|server b 10.0.0.2:80 cookie x|backend c|cookie S insert|server c 10.0.0.2:81 cookie x",
+            #"name: b, address: "10.0.0.2:81""#
+        ),
+        ("option httpchk|http-check disable-on-404|server b 10.0.0.2:80 check", "drain_statuses: 404"),
         ("errorfile 503 /e.http", "retry-after: 9"), ("errorloc303 503 /sorry", "status: 303"),
         ("errorfiles g 503|http-errors g|errorfile 503 /e.http|errorfile 502 /e.http", "error_pages: {503: /e.http}"),
         ("http-error status 503 content-type text/html file /www/e.html", "503: /www/e.html"),

@@ -71,6 +71,7 @@ struct HAProxyHealthCheck {
             }
             settings = Self.httpCheckSettings(option, sends: sends.prefix(1))
             readHTTPExpectRules(rules.filter { $0.keyword == "http-check expect" })
+            if section.lastLine(withKeyword: "http-check disable-on-404") != nil { settings["drain_statuses"] = "404" }
         case "option tcp-check": readSteps(readConnectRule(of: "tcp-check", in: section))
         case "option mysql-check", "option pgsql-check": settings["user"] = argument
         case "option smtpchk": settings["host"] = argument

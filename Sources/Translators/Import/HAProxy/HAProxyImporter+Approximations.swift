@@ -68,7 +68,7 @@ extension HAProxyLine {
         case (_, "log") where arguments.first != "global": "Apus has one log destination: set log.access and log.syslog"
         case (_, "no") where arguments.first == "log": "all listeners share one access log"
         case ("backend", "http-request set-src"): "set trusted_proxies for the listener"
-        case (_, "stick store-response"): "Apus has no stick tables: review 'sticky' for the pool"
+        case (_, "stick store-response"): "Apus learns no keys from responses: review 'sticky' for the pool"
         default: nil
         }
     }

@@ -87,6 +87,20 @@ extension HAProxyImporter {
                 )
             }
         }
+        // One backend serves all clients, and a single response must not move it.
+        if pool.settings["single_active"] != nil {
+            (pool.settings["sticky.table"], pool.settings["health_check.drain_statuses"]) = (nil, nil)
+        }
+        if let line = section.lastLine(withKeyword: "http-check disable-on-404"), check["path"] != nil {
+            let drains: Bool = pool.settings["health_check.drain_statuses"] != nil
+            let advice: String =
+                drains
+                ? "sessions leave a draining backend after sticky.drain_deadline, by default 5m"
+                : "a backend that returns 404 is marked down, not drained"
+            if !drains || pool.settings["sticky"] != nil {
+                diagnostics.add(.changed, line.text, at: line.position, advice)
+            }
+        }
         // A check that only tests liveness, such as a Redis PING, cannot replace these rules.
         let exchange: [String] = ["steps", "path", "expect"].flatMap { check[$0]?.allStrings ?? [] }
         let testsRole: Bool = exchange.contains { $0.contains(#/(?i)master|primary|leader|read-write/#) }

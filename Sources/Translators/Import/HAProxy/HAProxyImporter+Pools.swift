@@ -51,13 +51,23 @@ extension HAProxyImporter {
             let advice = "all backends of a pool share TLS and send_proxy: move this server to a separate pool"
             pool.comments.append(diagnostics.add(.broken, other.line.text, at: other.line.position, advice))
         }
+        readStickRule(section, among: sections, &pool)
+        if pool.settings["sticky"] != nil, pool.settings["sticky.table"] == nil,
+            servers.contains(where: { $0.options["maxconn"] != nil })
+        {
+            pool.settings["sticky.on_full"] = "wait"
+        }
         readPassiveHealth(servers, &pool)
         if !readTrackedCheck(section, among: sections, &servers, &pool) { readHealthCheck(section, &servers, &pool) }
         readSingleWriter(section, servers, &pool)
         readSourceAddress(section, servers, &pool)
         let serversByName: [String: [HAProxyServer]] = Dictionary(grouping: servers, by: \.name)
-        let backends: [Setting] = servers.map {
-            $0.backendSetting(includesName: $0.line.keyword == "server" && serversByName[$0.name]?.count == 1)
+        let sharedNames: [String]? = namesForSharedCookie(of: section, servers, among: sections)
+        let backends: [Setting] = servers.enumerated().map { index, server in
+            server.backendSetting(
+                includesName: server.line.keyword == "server" && serversByName[server.name]?.count == 1,
+                sharedName: sharedNames?[index]
+            )
         }
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         importedConfig.pools[index] = pool
@@ -231,30 +241,9 @@ extension HAProxyImporter {
         {
             readStickyCookie(cookie, cookieName: name, into: &pool)
         }
-        readStickRule(section, &pool)
         // HAProxy ignores `hash-balance-factor` with `hash-type map-based`.
         if isConsistent {
             pool.setHashBalanceFactor(section.lastLine(withKeyword: "hash-balance-factor")?.arguments.first)
-        }
-    }
-
-    private func readStickRule(_ section: HAProxySection, _ pool: inout ImportedConfig.Pool) {
-        if let stick = section.lines.last(where: { ["stick on", "stick match"].contains($0.keyword) }),
-            pool.settings["sticky"] == nil, section.singleWriterLine == nil
-        {
-            stick.receipt.consume()
-            let fetch = HAProxySampleFetch(stick.arguments.first ?? "")
-            switch fetch.requestAttribute {
-            case .client:
-                pool.settings["algorithm"] = "ip_hash"
-                pool.comments.append("ip_hash replaces the stick table, so clients may move when the backends change.")
-            case .cookie(let name): pool.settings["sticky.app_cookie.name"] = .text(name)
-            case .header(let name): Self.setHashKey(kind: "header", value: name, in: &pool)
-            default:
-                pool.comments.append(
-                    diagnostics.add(.notImported, stick.text, at: stick.position, "set 'sticky' or 'hash_key'")
-                )
-            }
         }
     }
 

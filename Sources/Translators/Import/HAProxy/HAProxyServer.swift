@@ -100,13 +100,13 @@ struct HAProxyServer {
         ["inter", "rise", "fall", "check-sni"].map { options[$0] } + ["\(hasHealthCheck) \(checksWithTLS)"]
     }
 
-    /// The server as an entry of `backends`.
-    func backendSetting(includesName: Bool) -> Setting {
+    /// The server as an entry of `backends`; `sharedName` overrides its name.
+    func backendSetting(includesName: Bool, sharedName: String?) -> Setting {
         var settings = Settings()
         // Omit the server's name if it only repeats the server's address.
         let host = address.split(separator: ":").first.map(String.init) ?? address
-        if includesName, name != host, !address.hasPrefix("unix:"), !address.hasPrefix("_") {
-            settings["name"] = .text(NameSanitizer.sanitize(name))
+        if sharedName != nil || includesName && name != host && !address.hasPrefix("unix:"), !address.hasPrefix("_") {
+            settings["name"] = .text(NameSanitizer.sanitize(sharedName ?? name))
         }
         let isSRV: Bool = address.hasPrefix("_")
         settings[isSRV ? "srv" : "address"] = .text(isSRV ? host : address)

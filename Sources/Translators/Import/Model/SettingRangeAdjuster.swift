@@ -17,7 +17,7 @@ struct SettingRangeAdjuster {
         "timeouts.connect", "timeouts.response", "timeouts.idle", "timeouts.tunnel", "timeouts.keepalive",
         "retries.per_try_timeout", "queue.timeout", "health_check.interval", "health_check.timeout",
         "passive_health.base_ejection", "passive_health.max_ejection", "slow_start.window", "sticky.cookie.ttl",
-        "hash_balance_factor",
+        "hash_balance_factor", "sticky.table.ttl", "sticky.table.limit",
     ]
     private static let limits: [Limit] =
         [("timeouts.head", .timeout), ("timeouts.body", .timeout)] + declared(poolKeys, in: "pools") + [

@@ -83,7 +83,7 @@ struct ArgumentSyntax {
             + "set-cookie:1 clear-cookie:1 \(condition)",
         "http-* deny, http-* tarpit, http-* return": "0 status:1 deny_status:1 content-type:1 string:1 lf-string:1 "
             + "file:1 lf-file:1 errorfile:1 default-errorfiles hdr:2 \(condition)",
-        "balance": "1 whole path-only len:1 depth:1 check_post use_domain_only",
+        "http-check disable-on-404": "0", "balance": "1 whole path-only len:1 depth:1 check_post use_domain_only",
         "hash-type": "1 sdbm djb2 wt6 crc32 avalanche",
         "cookie":
             "1 insert rewrite prefix indirect nocache httponly secure dynamic domain:1 maxidle:1 maxlife:1 attr:1",

@@ -73,7 +73,6 @@ extension HAProxyKeywordTable {
         "error-log-format": .unneeded("Apus includes errors in the access log"),
         "option httpslog": .notImported("set log.access; it includes TLS details"),
         "option spop-check": .changed(tcpCheckAdvice), "option ssl-hello-chk": .changed(tcpCheckAdvice),
-        "http-check disable-on-404": .changed("in Apus, a backend that returns 404 is marked down, not drained"),
         "option transparent": .notImported("Apus connects from its own address"),
         "option http_proxy": .broken("Apus is not a forward proxy"),
         "option checkcache": .notImported("Apus forwards responses with cookies even if cacheable"),

@@ -71,7 +71,7 @@ enum HAProxyKeywordTable {
         "http-check connect", "tcp-check connect", "tcp-check send-lf", "tcp-check send-binary-lf", "source",
         "stick on", "stick match", "stick store-request", "stick store-response",
         "rspadd", "reqadd", "rspdel", "rspidel", "reqdel", "reqidel", "reqrep", "reqirep",
-        "stats enable", "stats uri", "redispatch", "option http-use-htx", "prealloc-fd",
+        "stats enable", "stats uri", "redispatch", "option http-use-htx", "prealloc-fd", "http-check disable-on-404",
     ]
 
     /// Keywords that map directly to an Apus key.

@@ -1,0 +1,74 @@
+import ApusConfiguration
+
+// Imports stick rules, and cookies that several backends share.
+extension HAProxyImporter {
+    func readStickRule(_ section: HAProxySection, among sections: [HAProxySection], _ pool: inout ImportedConfig.Pool) {
+        // HAProxy uses the first rule that finds an entry.
+        guard let stick = section.lines.first(where: { ["stick on", "stick match"].contains($0.keyword) }),
+            pool.settings["sticky"] == nil, section.singleWriterLine == nil
+        else { return }
+        stick.receipt.consume()
+        func report(_ severity: ImportDiagnostic.Severity, _ advice: String) {
+            pool.comments.append(diagnostics.add(severity, stick.text, at: stick.position, advice))
+        }
+        let fetch: HAProxySampleFetch = HAProxySampleFetch(stick.arguments.first ?? "")
+        let key: Setting?
+        switch fetch.requestAttribute {
+        case .client: key = "client_ip"
+        case _ where section.listenerKind == .tcp: key = nil
+        case .cookie(let name): return pool.settings["sticky.app_cookie.name"] = .text(name)
+        case .header(let name): key = ["header": .text(name)]
+        case .query(let name): key = .text("${query:\(name)}")
+        default:
+            key = HAProxyFormatTranslator.translateFormatString(
+                "%[\(stick.arguments.first ?? "")]",
+                using: mapTranslator
+            ).map { .text($0) }
+        }
+        guard let key else { return report(.notImported, "unsupported key: set sticky.table") }
+        let owner: String = stick.word(after: "table") ?? section.name
+        let table: HAProxyLine? = ([section] + sections).lazy.filter { $0.name == owner }.compactMap {
+            $0.lastLine(withKeyword: "stick-table")
+        }.first
+        let ttl: Setting? = table?.word(after: "expire").flatMap {
+            DirectiveValueConverter.haproxyDuration.convert([$0])
+        }
+        pool.settings["sticky.table.key"] = key
+        pool.settings["sticky.table.ttl"] = ttl ?? "24h"
+        pool.settings["sticky.table.limit"] = table?.word(after: "size").flatMap(UnitConverter.parseSize).map {
+            .text("\($0)")
+        }
+        if ttl == nil { report(.changed, "Apus forgets a key that is unused for sticky.table.ttl") }
+        if owner != section.name {
+            report(.changed, "each pool has its own table, so a key may reach another server in another pool")
+        }
+        if pool.settings["algorithm"] == "least_connections" {
+            report(.changed, "Apus places new keys by hash, not by load")
+        }
+        if fetch.requestAttribute != .host, fetch.converters.contains("lower") {
+            report(.changed, "keys are case-sensitive")
+        }
+    }
+
+    /// The servers' names for a cookie that other backends insert too, or nil if they need none.
+    ///
+    /// HAProxy identifies a server across backends by its cookie value, and Apus by its name.
+    func namesForSharedCookie(of section: HAProxySection, _ servers: [HAProxyServer], among sections: [HAProxySection])
+        -> [String]?
+    {
+        guard let cookie = section.lastLine(withKeyword: "cookie"), cookie.arguments.contains("insert") else {
+            return nil
+        }
+        let sharing: [HAProxySection] = sections.filter {
+            $0.lines.last { $0.words[0] == "cookie" }?.arguments.first == cookie.arguments.first && $0.hasServers
+        }
+        let lines: [HAProxyLine] = sharing.flatMap(\.lines).filter { $0.words[0] == "server" }
+        let names: [String] = servers.map { server in
+            server.options["cookie"].flatMap { value in
+                lines.first { $0.word(after: "cookie") == value }?.arguments.first
+            } ?? server.name
+        }
+        return sharing.count > 1 && Set(names).count == names.count
+            && servers.allSatisfy { $0.line.keyword == "server" } ? names : nil
+    }
+}
