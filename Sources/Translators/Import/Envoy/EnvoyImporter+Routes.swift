@@ -254,11 +254,10 @@ extension EnvoyImporter {
         if action["auto_host_rewrite"]?.isTrue ?? false, let pool = route.poolNames.first,
             let backends = importedConfig.pools.first(where: { $0.name == pool })?.settings["backends"]?.elements
         {
-            let hosts: Set<Substring?> = Set(
-                backends.map { ($0.text ?? $0.settings["address"]?.text)?.prefix { $0 != ":" } }
-            )
+            let addresses: [String] = backends.compactMap { $0.text ?? $0.settings["address"]?.text }
+            let hosts: Set<String> = Set(addresses.map { String($0.prefix { $0 != ":" }) })
             route.settings["rewrite.host"] =
-                hosts.count > 1 ? "${backend_host}" : hosts.first?.map { .text(String($0)) }
+                hosts.count > 1 ? "${backend_host}" : hosts.first.map { .text($0) }
         }
         route.settings["upgrades"] = Self.allowedUpgrades(in: action)
         if let policy = action["retry_policy"] ?? virtualHost["retry_policy"] {

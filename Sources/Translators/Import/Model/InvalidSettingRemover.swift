@@ -88,29 +88,7 @@ struct InvalidSettingRemover {
             let index = Int(settingPath[settingPath.index(settingPath.startIndex, offsetBy: 7)..<end]),
             listener.routes.indices.contains(index)
         else {
-            let losesClientCA: Bool =
-                settingPath.hasPrefix("tls.client_certificates")
-                || settingPath == "tls" && listener.settings["tls.client_certificates"] != nil
-            let losesAuth: Bool = Self.authSettingNames.contains(where: settingPath.hasPrefix)
-            listener.comments.append(reportAndMakeComment(for: error, breaks: losesClientCA || losesAuth))
-            if losesClientCA {
-                listener.routes = listener.kind == .http ? [.responding(withStatus: 403)] : []
-            }
-            let tls = listener.settings["tls"]
-            removeSetting(atKeyPath: settingPath, from: &listener.settings)
-            if let tls, listener.settings["tls.certificates"]?.elements.isEmpty ?? true {
-                diagnostics.add(
-                    .denied,
-                    error.keyPath,
-                    at: FilePosition(file: firstInputFile, line: 1),
-                    listener.unusableTLSMessage
-                )
-                listener.denyAllClients(removingTLS: tls)
-            }
-            // If a listener's authentication setting was removed as invalid, fail closed and deny all requests.
-            let lostAuth = Self.authSettingNames.contains { settingPath.hasPrefix($0) && listener.settings[$0] == nil }
-            if lostAuth { listener.routes = [.responding(withStatus: 403)] }
-            return
+            return removeSetting(causing: error, at: settingPath, ofListener: &listener)
         }
         let key = String(settingPath[settingPath.index(after: end)...].drop { $0 == "." })
         guard listener.kind == .http else {
@@ -153,6 +131,36 @@ struct InvalidSettingRemover {
         }
         route.comments.append(comment)
         listener.routes[index] = route
+    }
+
+    /// Removes an invalid setting of the listener itself, without admitting more clients.
+    private func removeSetting(
+        causing error: ConfigurationError,
+        at settingPath: String,
+        ofListener listener: inout ImportedConfig.Listener
+    ) {
+        let losesClientCA: Bool =
+            settingPath.hasPrefix("tls.client_certificates")
+            || settingPath == "tls" && listener.settings["tls.client_certificates"] != nil
+        let losesAuth: Bool = Self.authSettingNames.contains(where: settingPath.hasPrefix)
+        listener.comments.append(reportAndMakeComment(for: error, breaks: losesClientCA || losesAuth))
+        if losesClientCA {
+            listener.routes = listener.kind == .http ? [.responding(withStatus: 403)] : []
+        }
+        let tls = listener.settings["tls"]
+        removeSetting(atKeyPath: settingPath, from: &listener.settings)
+        if let tls, listener.settings["tls.certificates"]?.elements.isEmpty ?? true {
+            diagnostics.add(
+                .denied,
+                error.keyPath,
+                at: FilePosition(file: firstInputFile, line: 1),
+                listener.unusableTLSMessage
+            )
+            listener.denyAllClients(removingTLS: tls)
+        }
+        // If a listener's authentication setting was removed as invalid, fail closed and deny all requests.
+        let lostAuth = Self.authSettingNames.contains { settingPath.hasPrefix($0) && listener.settings[$0] == nil }
+        if lostAuth { listener.routes = [.responding(withStatus: 403)] }
     }
 
     /// Removes an invalid condition from an HTTP route without letting its requests fall through.
