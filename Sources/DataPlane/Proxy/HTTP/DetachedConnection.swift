@@ -12,9 +12,9 @@ final class DetachedConnection: Connection {
     private let limiter: ListenerConnectionLimiter
     private var isClosed: Bool = false
 
-    fileprivate init(_ client: ClientConnection) {
+    fileprivate init(_ client: ClientConnection, limiter: ListenerConnectionLimiter) {
         self.client = client
-        self.limiter = client.listener.current.settings.concurrencyLimits.connectionLimiter
+        self.limiter = limiter
         super.init()
         self.delegate = client
         // An HTTP/1 connection still has its slot of the node.
@@ -74,7 +74,10 @@ extension ClientConnection {
         // Pipelined requests do not start.
         input.moveWriterIndex(to: input.writerIndex - rest.readableBytes)
         self.input.unprocessedBytes = input.readableBytes > 0 ? input : nil
-        self.connection = DetachedConnection(self)
+        self.connection = DetachedConnection(
+            self,
+            limiter: exchange.snapshot.settings.concurrencyLimits.connectionLimiter
+        )
         if !self.isWritable { self.writabilityChanged(true) }
         self.inputClosed()
         return true
