@@ -119,13 +119,19 @@ import Testing
     @Test func only_tcp_waits_for_the_first_check_in_a_lenient_pool() throws {
         let harness = try ProxyHarness()
         defer { harness.end() }
+        // Backends that a reload adds serve HTTP before their first check if there are no others.
+        let yaml = """
+            listeners: {web: {address: "127.0.0.1:0", pool: main}}
+            pools: {main: {backends: ["192.0.2.9:4", "192.0.2.9:5"]}}
+            """
+        try harness.reload(Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
         let supervisor = harness.supervisor()
         for index in supervisor.backends.indices {
             supervisor.backends[index].healthState = BackendHealthConsensus(
                 nodeName: "lb-1",
                 timing: .init(interval: .seconds(86_400), timeout: .seconds(1)),
                 state: .unchecked,
-                isAddedAtRuntime: false,
+                isAddedAtRuntime: true,
                 now: supervisor.now()
             )
         }
@@ -151,7 +157,7 @@ import Testing
             for request in local.step([input], now: now, unixMilliseconds: 1) {
                 local.requestEnded(request, response: peer.respond(to: request.report, now: now), now: now)
             }
-            harness.server.setActiveStatuses(local.pools)
+            supervisor.setActiveStatus(local.pools["main"])
             harness.settle()
         }
         #expect(supervisor.activeGate?.phase == .open)
