@@ -4,7 +4,7 @@ import Synchronization
 /// A thread-safe, memory-bounded table that any cluster member can write and that converges on all members.
 ///
 /// A member pushes its changes to all others. Missed changes are pulled in order from a peer with a
-/// ``SharedTableCursor``. ``SharedTableValue`` resolves conflicts.
+/// ``SharedTableCursor``. ``SharedTableValue`` resolves conflicts, except between placements.
 package final class SharedTable: Sendable {
     private struct Contents {
         var slots: SharedTableLog = SharedTableLog()
@@ -31,7 +31,7 @@ package final class SharedTable: Sendable {
 
     private static let shardCount = 32
     /// The approximate size in bytes of one batch of replicated records, bounded so that it does not stall the gossip event loop.
-    private var targetPageBytes: Int { quota == nil ? 512 << 10 : 192 << 10 }
+    private var targetPageBytes: Int { holdsPlacements ? 192 << 10 : 512 << 10 }
     private static let recordOverheadBytes = 48
 
     private let shards: [Shard] = (0..<SharedTable.shardCount).map { _ in Shard() }
@@ -51,7 +51,7 @@ package final class SharedTable: Sendable {
         self.init(entries: entries, bytes: bytes, quota: nil, seed: seed)
     }
 
-    /// Creates a table for entries without content that never evicts, and stores a new key only if `quota` admits it.
+    /// Creates a table of placements that never evicts, and stores a new key only if `quota` admits it.
     package convenience init(quota: SharedTableQuota, seed: UInt64) {
         self.init(entries: .max, bytes: .max, quota: quota, seed: seed)
     }
@@ -62,6 +62,9 @@ package final class SharedTable: Sendable {
         tableID = seed
         (localChangeSignals, localChangeContinuation) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
+
+    /// Whether each key has one entry, chosen by ``SharedTableEntry/mergingPlacement(_:now:)``.
+    var holdsPlacements: Bool { quota != nil }
 
     /// The total number of writes, or 0 if the table has always been empty.
     package var writeCount: UInt64 { changeCount.load(ordering: .relaxed) }
@@ -147,17 +150,20 @@ package final class SharedTable: Sendable {
                 // An expired incoming entry is still merged if its key exists, because it may supersede the stored
                 // entry.
                 guard record.entry.retainedUntil > now || contents.slots[record.key] != nil else { return }
-                store(record.entry, at: record.key, in: &contents)
+                store(record.entry, at: record.key, receivedAt: now, in: &contents)
             }
         }
     }
 
     /// Merges an entry into its key's value, and returns false if the quota has no room for the key.
+    ///
+    /// `now` is nil if the writer has seen the stored value, which a placement then replaces.
     @discardableResult
     private func store(
         _ entry: SharedTableEntry,
         at key: SharedTableKey,
         groupLimit: Int? = nil,
+        receivedAt now: UInt64? = nil,
         in contents: inout Contents
     ) -> Bool {
         var entry = entry
@@ -167,7 +173,8 @@ package final class SharedTable: Sendable {
             contents.lastContent = entry.content
         }
         let present = contents.slots[key]?.value
-        let value = present?.merging(entry) ?? SharedTableValue(entry)
+        if holdsPlacements, let present, let now { entry = present.latest.mergingPlacement(entry, now: now) }
+        let value = (holdsPlacements ? nil : present?.merging(entry)) ?? SharedTableValue(entry)
         guard value != present else { return true }
         if present != nil {
             contents.remove(key)
@@ -280,7 +287,9 @@ package final class SharedTable: Sendable {
         found.removeAll { $0.change > end }
         found.sort { $0.change < $1.change }
         let taken = found.prefix(recordCountFittingInPage(contentSizes: found.lazy.map(\.size)))
-        var page = SharedTablePage(taken.flatMap { value(for: $0.key)?.records(for: $0.key) ?? [] })
+        var page = SharedTablePage()
+        page.records.reserveCapacity(taken.count)
+        for (key, _, _) in taken { value(for: key)?.appendRecords(for: key, to: &page.records) }
         page.hasMore = taken.count < found.count || end < last
         page.cursor.tableID = tableID
         page.cursor.lastSequenceNumber = page.hasMore ? taken.last?.change ?? first : last
@@ -295,8 +304,7 @@ package final class SharedTable: Sendable {
             var records: [SharedTableRecord] = []
             shard.contents.withLock { contents in
                 contents.slots.scan(after: sequenceNumber) { key, value, _ in
-                    for entry in value.earlierEntries { records.append(SharedTableRecord(key, entry)) }
-                    records.append(SharedTableRecord(key, value.latest))
+                    value.appendRecords(for: key, to: &records)
                     return true
                 }
             }

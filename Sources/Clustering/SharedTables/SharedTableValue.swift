@@ -36,7 +36,10 @@ package struct SharedTableValue: Sendable, Equatable {
 
     package func merging(_ other: Self) -> Self { other.entries.reduce(self) { $0.merging($1) } }
 
-    func records(for key: SharedTableKey) -> [SharedTableRecord] { entries.map { SharedTableRecord(key, $0) } }
+    func appendRecords(for key: SharedTableKey, to records: inout [SharedTableRecord]) {
+        for entry in earlierEntries { records.append(SharedTableRecord(key, entry)) }
+        records.append(SharedTableRecord(key, latest))
+    }
 }
 
 extension SharedTableEntry {

@@ -20,6 +20,19 @@ import Testing
         #expect(try Set((20..<50).map(node.visit)) == [1, 2, 3, 4, 5])
     }
 
+    @Test(arguments: [0, 3]) func a_node_that_served_without_the_table_moves_no_key(renewals: Int) throws {
+        let (old, fresh) = (try StickyNode(ports: [1, 2]), try StickyNode(ports: [1, 2, 3, 4, 5]))
+        let homes = try (0..<8).map(old.visit)
+        try old.serve([1, 2, 3, 4, 5])
+        for round in 0...renewals {
+            for node in [old, fresh] { node.harness.advanceTime(.seconds(round == 0 ? 1 : 6), step: .seconds(1)) }
+            #expect(try (0..<8).map(old.visit) != (0..<8).map(fresh.visit))
+        }
+        try old.pull(from: fresh)
+        try fresh.pull(from: old)
+        for node in [old, fresh] { #expect(try (0..<8).map(node.visit) == homes) }
+    }
+
     @Test func a_renewal_on_a_fast_clock_does_not_undo_a_move() throws {
         let (fast, slow) = (try StickyNode(skew: 3_000), try StickyNode())
         let room = try fast.room(on: 1)

@@ -3,9 +3,8 @@ package import SharedTables
 
 /// The backends of the keys of all pools with `sticky.table`.
 ///
-/// An entry's `inlineValue` identifies the backend, and `retainedUntil` is its expiry. `validUntil` is always 0, so
-/// merging keeps the latest placement with the latest expiry, and a renewal cannot undo a move. Times are Unix
-/// milliseconds.
+/// An entry's `inlineValue` identifies the backend, and `retainedUntil` is its expiry. A renewal changes only the
+/// expiry, so it cannot undo a move. Times are Unix milliseconds.
 package final class StickyKeyStore: Sendable {
     /// A key with the settings of its pool.
     struct Key {
@@ -68,6 +67,7 @@ package final class StickyKeyStore: Sendable {
                 retainedUntil: key.expiry(now: now)
             )
             entry.inlineValue = placement.backendID
+            entry.isMove = previous != nil
             return entry
         }
         return written != nil || isOvertaken
