@@ -38,6 +38,7 @@ package final class TableReplica: Sendable {
         /// It is the highest wall-clock reading so far, and is reset when the clock is found to have been set back.
         var purgedUpTo: UInt64 = 0
         var isStarting = true
+        var isInitialSyncRunning: Bool = false
     }
 
     package let persister: SharedTablePersister
@@ -148,9 +149,11 @@ package final class TableReplica: Sendable {
     ///
     /// The copy comes from one member that has finished starting or, failing that, from all members.
     package func tryInitialSync() async -> Bool {
+        state.withLock { $0.isInitialSyncRunning = true }
+        defer { state.withLock { $0.isInitialSyncRunning = false } }
         var isComplete = true
         for member in peersInRingOrder {
-            let page = await pullChanges(fromMember: member)
+            let page = await pullChanges(fromMember: member, isInitialSync: true)
             if page == nil { isComplete = false }
             guard let page, !page.isSenderInInitialSync, !isSenderClockAhead(page) else { continue }
             isComplete = true
@@ -179,8 +182,10 @@ package final class TableReplica: Sendable {
     }
 
     /// Merges all of a member's changes, and returns the last page, or nil if the member stops responding.
-    private func pullChanges(fromMember member: String) async -> SharedTablePage? {
+    private func pullChanges(fromMember member: String, isInitialSync: Bool = false) async -> SharedTablePage? {
         while !Task.isCancelled {
+            // Placements can fill hundreds of pages, and two concurrent pulls would each fetch all of them.
+            if table.holdsPlacements, !isInitialSync, state.withLock({ $0.isInitialSyncRunning }) { return nil }
             let now = readClockAndResyncIfSetBack()
             let cursor = state.withLock { $0.cursors[member] }
             let pages: [String: SharedTablePage] = await environment.sendRequest(.pull, cursor ?? .init(), to: [member])

@@ -24,13 +24,14 @@ extension SessionAffinity {
 
     /// Looks up the key's backend before each pick, since another node may have placed the key during a wait.
     func lookUpKey(in pool: PerLoopPoolState, isDryRun: Bool = false) {
-        guard var use = self.keyUse, let table = pool.backendList.keyTable else { return }
+        guard let use = self.keyUse, let table = pool.backendList.keyTable else { return }
         let now: UInt64 = use.openKeys.clock()
-        use.placement = use.openKeys.store.find(use.key, renews: !isDryRun, now: now)?.placement
-        if use.slot == nil, !isDryRun { use.slot = use.openKeys.open(use.key) }
-        self.keyUse = use
+        let placement: StickyKeyStore.Placement? = use.openKeys.store.find(use.key, renews: !isDryRun, now: now)?
+            .placement
+        if use.slot == nil, !isDryRun { self.keyUse?.slot = use.openKeys.open(use.key) }
+        self.keyUse?.placement = placement
         (self.stickyBackend, self.state.mayNameBackendNotYetKnown) = (nil, false)
-        guard let placement = use.placement else { return self.record(.new) }
+        guard let placement else { return self.record(.new) }
         let found: Int? = table.backendIndex(of: placement.backendID) { candidates in
             self.state.needsRenewal = true
             return self.hashedBackend(in: pool, where: candidates.contains)
