@@ -107,6 +107,24 @@ import Testing
         #expect((ports.suffix(30).count { $0 == 1 } <= 3) == (status == 200), "\(ports)")
     }
 
+    @Test func a_sick_backends_error_wins_no_hedged_race() throws {
+        let harness = try ProxyHarness(Self.hedging)
+        defer { harness.end() }
+        harness.drain([1])
+        _ = try share(harness) { $0 == 1 ? 500 : 200 }
+        // The sick backend's turns are evenly spaced, so the request after one goes to the healthy backend.
+        _ = try (0..<60).first { _ in try exchange(harness) { $0 == 1 ? 500 : 200 }.port == 1 }
+        let client = try request(harness)
+        let healthy = try #require(try harness.accept(port: 3))
+        harness.advanceTime(.milliseconds(150))
+        let sick = try #require(try harness.accept(port: 1))
+        for (backend, status) in [(sick, 500), (healthy, 200)] {
+            backend.send("HTTP/1.1 \(status) X\r\nContent-Length: 0\r\n\r\n")
+            harness.settle()
+        }
+        #expect(client.takeText().hasPrefix("HTTP/1.1 200"))
+    }
+
     @Test func an_ejected_backend_gets_the_last_retry_but_no_hedge() throws {
         let harness = try ProxyHarness(Self.hedging + ", passive_health: {base_ejection: 1m, max_ejected_percent: 70}")
         defer { harness.end() }

@@ -68,6 +68,14 @@ extension BackendSelectionTable {
         return acquireLeastLoadedByScan(from: tiers[position], addingPeerLoad: nil, random: &random, tried: tried)
     }
 
+    /// Whether a backend gets less traffic because it fails more than the others.
+    package func isDemoted(_ index: Int) -> Bool {
+        tiers.contains {
+            ($0.id.grade == .degraded || $0.id.grade == .failing)
+                && $0.usableBackends.configuredBackendIndices.contains(UInt32(index))
+        }
+    }
+
     /// Uses up the turn of a pick that was undone and then carried out after all.
     package func skipTierTurn() { _ = nextTier() }
 

@@ -97,6 +97,10 @@ enum RequestHedging {
         }
         var progress = attempt?.headScanProgress ?? HeadScanProgress()
         let limits = ResponseReader.headLimits
+        // A sick backend's quick error must not cancel the attempt that is likely to succeed.
+        let backend: PerLoopBackendState? = attempt?.backend
+        let isDemoted: Bool =
+            backend.flatMap(pool.index(of:)).map(pool.snapshot.selectionTable.isDemoted) == true
         let verdict = receivedBytes.withUnsafeReadableBytes { raw -> RaceOutcome in
             guard progress.mayBeComplete(raw, limits: limits) else { return .undecided }
             switch exchange.parser.parseResponseWithFallback(raw, limits: limits, requestMethod: exchange.method) {
@@ -106,9 +110,10 @@ enum RequestHedging {
             case .failed(let error):
                 return exchange.connection.stream != nil && error.status == 431 ? .wins : .malformed
             case .complete(let length):
-                let isRetriable =
-                    RetryHandler.policy(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status)
-                    == true
+                let status: Int = exchange.parser.response.status
+                let isRetriable: Bool =
+                    isDemoted && status >= 500
+                    || RetryHandler.policy(for: exchange, pool)?.isRetriable(status: status) == true
                 return isRetriable ? .retriable(length: length) : .wins
             }
         }
