@@ -1,3 +1,5 @@
+import Dispatch
+import Synchronization
 import Testing
 
 /// Compares the defaults with `passive_health: off` and with plain ejection; ``SeedRunner`` selects the scenarios.
@@ -27,7 +29,13 @@ import Testing
     private func mean(_ values: [Double]) -> Double { values.reduce(0, +) / Double(max(1, values.count)) }
 
     @Test func the_defaults_beat_both_controls() throws {
-        let results = try SeedRunner.seeds(usually: 16).map(Result.init)
+        let seeds = SeedRunner.seeds(usually: 16)
+        let finished = Mutex<[Swift.Result<Result, any Error>]>([])
+        DispatchQueue.concurrentPerform(iterations: seeds.count) { index in
+            let result = Swift.Result { try Result(seed: seeds[index]) }
+            finished.withLock { $0.append(result) }
+        }
+        let results = try finished.withLock { $0 }.map { try $0.get() }
         guard SeedRunner.replayed == nil else { return }
         let failed = (
             defaults: mean(results.map(\.defaults)), off: mean(results.map(\.off)),
