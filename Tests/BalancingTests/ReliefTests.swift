@@ -24,7 +24,7 @@ import Testing
             case .none: break
             case .delay(let milliseconds): time += milliseconds
             case .errors: outcomes.errors = 20
-            case .throttling: (outcomes.inconclusive, outcomes.throttled) = (8, 8)
+            case .throttling: (outcomes.inconclusive, outcomes.throttled) = (12, 12)
             case .hedges: outcomes.overtaken = 20
             case .losses(let count): outcomes.losses = count
             }

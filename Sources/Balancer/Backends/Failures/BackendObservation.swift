@@ -43,6 +43,7 @@ package struct BackendObservation: Sendable {
 
     package mutating func record(_ failure: BackendFailure, waited: UInt64?, isAimed: Bool) {
         (self.failureStreak, self.lastFailure) = (self.failureStreak + 1, failure)
+        if failure == .status(503), !isAimed { self.outcomes.unavailable += 1 }
         switch failure {
         case .status, .grpcStatus, .invalid: if !isAimed { self.outcomes.errors += 1 }
         // Such a request is retried, and a reduced weight would outlast the restart that caused it.

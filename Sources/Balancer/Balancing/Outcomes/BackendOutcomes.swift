@@ -5,6 +5,8 @@ package struct BackendOutcomes: Sendable, Equatable {
     package var successes: Int
     /// Failures that the backend itself reported.
     package var errors: Int
+    /// The errors that had status 503.
+    package var unavailable: Int = 0
     /// Requests that got no response.
     package var losses: Int = 0
     /// Requests that prove neither health nor failure, such as those that got 404.
@@ -31,6 +33,7 @@ package struct BackendOutcomes: Sendable, Equatable {
     package mutating func add(_ other: BackendOutcomes) {
         successes += other.successes
         errors += other.errors
+        unavailable += other.unavailable
         losses += other.losses
         inconclusive += other.inconclusive
         throttled += other.throttled

@@ -45,6 +45,8 @@ struct BackendStrain: Sendable {
         if usualTimes.count * kept > 2 * Self.minSamples { usualTimes.decay(by: kept) }
         usualTimes.add(times)
         (losses.usual, statuses.usual) = (losses.usual * kept + lost, statuses.usual * kept + rejected)
+        // A backend that responds with 503 has no capacity to spare, even if it has long done so.
+        statuses.usual.failures -= Double(local.unavailable)
     }
 
     /// Adds the samples of another backend.

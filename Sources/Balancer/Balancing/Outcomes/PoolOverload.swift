@@ -60,13 +60,11 @@ struct PoolOverload: Sendable {
         for strain in healthy { total.add(strain) }
         (slowdown, outcomeCount) = (total.slowdown, total.losses.latest.count)
         let release: Double = Self.releaseRate * seconds
-        func follow(_ trend: BackendStrain.Trend, from old: Double, deviations: Double) -> Double {
-            let excess: Double = isTrafficMoved ? trend.latest.excess(over: trend.usual, deviations: deviations) : 0
+        func follow(_ trend: BackendStrain.Trend, from old: Double) -> Double {
+            let excess: Double = isTrafficMoved ? trend.latest.excess(over: trend.usual, deviations: 2) : 0
             return max(0, old - release, min(Self.severe, excess * Self.reliefPerFailureRate))
         }
-        byLosses = follow(total.losses, from: byLosses, deviations: 2)
-        // Weaker evidence suffices here, since a false alarm favors only backends that serve most requests.
-        byStatuses = follow(total.statuses, from: byStatuses, deviations: 1)
+        (byLosses, byStatuses) = (follow(total.losses, from: byLosses), follow(total.statuses, from: byStatuses))
         let error: Double = (max(0.1, total.usualTimes.variance) / max(1e-6, slowdown.count)).squareRoot()
         if total.usualTimes.count > 0 { usualTime = Math.exp(total.usualTimes.mean) }
         peakSlowdown = max(0, peakSlowdown - release / Self.reliefPerRatio, isTrafficMoved ? slowdown.mean - error : 0)
