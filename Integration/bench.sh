@@ -10,6 +10,7 @@
 #                                     three minutes; add --help for its workloads and options
 #   Integration/bench.sh --degraded   compares failures and latency with sick and overloaded backends, in three minutes
 #   Integration/bench.sh --priorities compares queue priorities in a cluster and in independent HAProxies, in five minutes
+#   Integration/bench.sh --rooms      counts the WebSocket rooms that a cluster and three HAProxy peers split, in ten minutes
 #   Integration/bench.sh --instructions [CASE...]
 #                                     counts instructions per request beside APUS_OLD, and fails at 5 % more, or above --limit
 #
@@ -210,6 +211,7 @@ if [[ ${1:-} == --degraded ]]; then compare_degraded "${@:2}"; fi
 RESULTS=${APUS_BENCH_OUTPUT:-$APUS_ROOT/.build-bench/$(date +%Y-%m-%d-%H%M%S)}
 if [[ ${1:-} == --balancing ]]; then compare_balancing compare.py --output "$RESULTS" "${@:2}"; fi
 if [[ ${1:-} == --priorities ]]; then compare_balancing priorities.py "${@:2}"; fi
+if [[ ${1:-} == --rooms ]]; then compare_balancing rooms.py "${@:2}"; fi
 
 # shellcheck source-path=SCRIPTDIR source=support/bench_instructions.sh
 source "$APUS_ROOT/Integration/support/bench_instructions.sh"
@@ -220,7 +222,7 @@ COUNTS='' QUICK='' SLICES='' LIMIT='' PEERS='' SELECTED=()
 while (($# > 0)); do
     case $1 in
         --list) list_cases && exit ;;
-        --balancing | --degraded | --priorities) die "$1 must be the first argument" ;;
+        --balancing | --degraded | --priorities | --rooms) die "$1 must be the first argument" ;;
         --quick) QUICK=yes ;;
         --instructions) COUNTS=yes ;;
         --slices) SLICES=yes ;;
