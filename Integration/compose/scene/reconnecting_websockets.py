@@ -14,6 +14,18 @@ from sockets import KEY
 MESSAGE, ECHO, GOING_AWAY = b"\x81\x82\0\0\0\0hi", b"\x81\x02hi", b"\x88\x02\x03\xe9"
 
 
+async def upgrade(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, path: str) -> dict[str, str]:
+    """Opens a WebSocket, and returns the headers of the response."""
+    writer.write(
+        f"GET {path} HTTP/1.1\r\nHost: compose.example\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+        f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {KEY}\r\n\r\n".encode()
+    )
+    status, headers = parse(await reader.readuntil(b"\r\n\r\n"))
+    if status != 101:
+        raise ValueError(f"the upgrade got status {status}")
+    return dict(headers)
+
+
 class ReconnectingWebSockets(Load):
     async def one(self, number: int) -> None:
         while not self.over.is_set():
@@ -23,13 +35,7 @@ class ReconnectingWebSockets(Load):
     async def exchange(self, path: str, fresh: bool) -> tuple[int, dict[str, str]]:
         reader, writer = await self.open()
         try:
-            writer.write(
-                f"GET {path} HTTP/1.1\r\nHost: compose.example\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-                f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {KEY}\r\n\r\n".encode()
-            )
-            status, headers = parse(await reader.readuntil(b"\r\n\r\n"))
-            if status != 101:
-                raise ValueError(f"the upgrade got status {status}")
+            headers = await upgrade(reader, writer, path)
             # An open WebSocket counts as progress.
             self.answered += 1
             await self.send_until_closed(reader, writer)

@@ -21,7 +21,7 @@ package struct ApusHost: Sendable, Hashable {
     ///
     /// systemctl only waits for the units that it is given. A socket that stays open would start a node at the L4 load
     /// balancer's next probe.
-    static let stop = "systemctl stop apus.target 'apus@*.service' 'apus-*.socket'"
+    package static let stop = "systemctl stop apus.target 'apus@*.service' 'apus-*.socket'"
 
     /// The short name of its container, which is also its host name.
     package var container: String { "host\(number)" }

@@ -26,6 +26,7 @@ enum ScenarioName: String, CaseIterable {
     case https = "https"
     case quic = "quic"
     case webSockets = "websockets"
+    case rooms = "rooms"
     case ownFront = "own-front"
     case restart = "restart"
     case hostLifecycle = "host-lifecycle"
