@@ -90,7 +90,7 @@ struct UndrainTests {
         }
     }
 
-    @Test("a drain status overrides the expected response, is no failure, and outlasts an undrain")
+    @Test("a drain status overrides the expected response, and outlasts an undrain")
     func selfDrain() async throws {
         let backend = try backend(Monitor<String?>("404 Not Found"))
         let check =
