@@ -10,7 +10,7 @@ import Testing
         "/etc/haproxy/errors/503.http": "HTTP/1.0 503 Busy\n\nBack soon",
         "/etc/haproxy/errors/504.http":
             "HTTP/1.0 504 Late\n\n<html><body><h1>504 Late</h1>\nNot in time.\n</body></html>\n",
-        "/tls/a.crt": "", "/tls/a.crt.key": "", "/tls/a.key": "", "/b.pem.rsa": "",
+        "/tls/a.crt": "", "/tls/a.crt.key": "", "/tls/a.key": "", "/b.pem.rsa": "", "/www/t.html": "${path}",
     ]
 
     private func server(_ directives: String, http: String = "") throws -> Imported {
@@ -33,10 +33,24 @@ import Testing
 
     @Test(arguments: [
         ("error_page 418 = @a; location / { return 418; } location @a { PASS; }", "pool: 10.0.0.1"),
-        ("root /www; error_page 404 = @a; location @a { PASS; }", "pool: 10.0.0.1"),
+        ("root /www; error_page 403 404 405 = @a; location @a { PASS; }", "pool: 10.0.0.1"),
+        ("root /www; error_page 403 404 405 = @a; location @a { add_header A 1; PASS; }", "= @a: static files get"),
+        ("root /www; error_page 404 /e.html;", "whose Accept"),
+        ("root /www; error_page 404 /t.html;", "expands variables"),
+        ("root /www; error_page 404 /e.html; location = /e.html { add_header A 1 always; }", "route that failed"),
+        ("location /a/ { rewrite ^/a/(.*) /$1 break; PASS; }", "Apus restores"),
+        ("location /a/ { PASS/; }", "Apus restores"),
+        (
+            "listen 443 ssl; ssl_certificate /tls/a.crt; } server { listen 443 ssl; ssl_certificate /b.pem.rsa; server_name b.test;",
+            "gets the first one"
+        ),
         ("root /www; error_page 503 @a; return 503; location @a { rewrite ^(.*)$ /e.html break; }", "503: /www/e.html"),
         ("root /www; error_page 403 =404 /e.html; location /a/ { deny all; }", "{status: 403}, status: 404"),
         ("error_page 502 https://b.test/; location / { PASS; }", "proxy-status"),
+        (
+            "listen 443 ssl; ssl_reject_handshake on; } server { listen 443 ssl; ssl_certificate /b.pem.rsa; server_name c.test;",
+            "rejected by strict_sni"
+        ),
         ("location /robots.txt { alias /www/robots; }", "{path: /robots}"),
         ("absolute_redirect off; return 302 /a;", "location: /a}"),
         ("absolute_redirect off; location /a/ { PASS; }", "/a/${map:query}"),
@@ -63,6 +77,7 @@ import Testing
         ("http-request redirect location %[path,map(/m.map)] ignore-empty", "maps: {moved: {present: true}}"),
         ("balance hdr(a)", "hash_key: [{header: a}]"), ("http-reuse never", "NTLM"), ("", "list it in trusted_proxies"),
         ("stick-table type ip size 1k expire 9d|stick on src", "table: {key: client_ip, ttl: 24h, limit: 1024}"),
+        ("stick-table type ip size 1k expire 9d|stick on src", "cfg:5: different: pools.a.sticky.table.ttl"),
         ("stick on url_param(room)", "${query:room}"), ("stick on hdr(a) if TRUE", "if TRUE of stick on"),
         ("cookie S insert|server b 10.0.0.2:80 maxconn 4", "on_full: wait"),
         (
@@ -70,6 +85,16 @@ import Testing
             #"name: b, address: "10.0.0.2:81""#
         ),
         ("option httpchk|http-check disable-on-404|server b 10.0.0.2:80 check", "drain_statuses: 404"),
+        ("option httpchk|http-check disable-on-404|server b 10.0.0.2:80 check", "they keep serving"),
+        ("option httpchk|http-check expect string a|server b 10.0.0.2:80 check", "200-599"),
+        (
+            "cookie S prefix|server b 10.0.0.2:80 cookie x|backend c|cookie S prefix|server c 10.0.0.2:81 cookie x",
+            #"name: b, address: "10.0.0.2:81""#
+        ),
+        ("stick-table type string len 4 size 1k|stick on hdr(a)", "not truncated"),
+        ("http-request replace-path /a/(.*) /\\1", "even without ^"),
+        ("errorloc 503 /sorry", "gets 502"), ("errorfile 503 /e.http", "whose Accept"),
+        ("errorfile 403 /e.http|http-request return status 403", "content-type: text/plain"),
         ("errorfile 503 /e.http", "retry-after: 9"), ("errorloc303 503 /sorry", "status: 303"),
         ("errorfiles g 503|http-errors g|errorfile 503 /e.http|errorfile 502 /e.http", "error_pages: {503: /e.http}"),
         ("http-error status 503 content-type text/html file /www/e.html", "503: /www/e.html"),
@@ -102,6 +127,22 @@ import Testing
         ] {
             #expect(imported.outcome.diagnostics.first?.needsAction == true, "\(output(imported))")
         }
+    }
+
+    @Test(arguments: [
+        ("root /www; error_page 404 = @a; location @a { PASS; }", "methods: [GET, HEAD]"),
+        ("root /www; error_page 404 = @a; location @a { limit_except GET { deny all; } PASS; }", "directory: /www"),
+    ])
+    func reportsLostRequests(directives: String, expected: String) throws {
+        let imported = try server(directives)
+        #expect(output(imported).contains(expected) && !output(imported).contains(": try_files"), "\(output(imported))")
+        #expect(imported.diagnostics.first?.severity == .broken)
+    }
+
+    @Test(arguments: ["", "^"])
+    func rewriteEvadesNoDenial(anchor: String) throws {
+        let imported = try listen("http-request replace-path \(anchor)/a/(.*) /\\1|http-request deny if { path /b }")
+        #expect(imported.yaml.contains("status: 501") == anchor.isEmpty)
     }
 
     @Test func errorPagesReopenNothing() throws {

@@ -71,6 +71,15 @@ final class ImportDiagnosticCollector {
         ]).first ?? ""
     }
 
+    /// Reports that Apus negotiates an error page and treats its content as a template.
+    func reportErrorPage(_ content: [UInt8]?, of source: ImportedRoute.SourceDirective) {
+        let advice: String =
+            "clients whose Accept prefers another type get a built-in page: add .html and .json files to error_pages"
+        add(.mayBreak, source.directive, at: source.position, advice)
+        guard String(decoding: content ?? [], as: UTF8.self).contains("${") else { return }
+        add(.changed, source.directive, at: source.position, "Apus expands variables such as ${path} in this page")
+    }
+
     /// Returns comments for the routes that were closed after the first `count` diagnostics.
     ///
     /// TCP and UDP listeners need them, because their closed routes are omitted.

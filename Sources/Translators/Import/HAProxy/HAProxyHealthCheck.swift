@@ -72,6 +72,11 @@ struct HAProxyHealthCheck {
             settings = Self.httpCheckSettings(option, sends: sends.prefix(1))
             readHTTPExpectRules(rules.filter { $0.keyword == "http-check expect" })
             if section.lastLine(withKeyword: "http-check disable-on-404") != nil { settings["drain_statuses"] = "404" }
+            // If only the body is tested, any status passes.
+            if settings["expect"] != nil, unsupportedLines.isEmpty, rules.count == sends.count + 1 {
+                settings["expected_statuses"] =
+                    settings["drain_statuses"] == nil ? "200-599" : .list(["200-403", "405-599"])
+            }
         case "option tcp-check": readSteps(readConnectRule(of: "tcp-check", in: section))
         case "option mysql-check", "option pgsql-check": settings["user"] = argument
         case "option smtpchk": settings["host"] = argument

@@ -38,7 +38,9 @@ extension HAProxyImporter {
         pool.settings["sticky.table.limit"] = table?.word(after: "size").flatMap(UnitConverter.parseSize).map {
             .text("\($0)")
         }
+        SettingRangeAdjuster(diagnostics: diagnostics, position: (table ?? stick).position).adjustStickyTable(of: &pool)
         if ttl == nil { report(.changed, "Apus forgets a key that is unused for sticky.table.ttl") }
+        if table?.word(after: "len") != nil { report(.changed, "keys are not truncated to the table's len") }
         if owner != section.name {
             report(.changed, "each pool has its own table, so a key may reach another server in another pool")
         }
@@ -50,15 +52,13 @@ extension HAProxyImporter {
         }
     }
 
-    /// The servers' names for a cookie that other backends insert too, or nil if they need none.
+    /// The servers' names for a cookie that other backends use too, or nil if they need none.
     ///
     /// HAProxy identifies a server across backends by its cookie value, and Apus by its name.
     func namesForSharedCookie(of section: HAProxySection, _ servers: [HAProxyServer], among sections: [HAProxySection])
         -> [String]?
     {
-        guard let cookie = section.lastLine(withKeyword: "cookie"), cookie.arguments.contains("insert") else {
-            return nil
-        }
+        guard let cookie = section.lastLine(withKeyword: "cookie") else { return nil }
         let sharing: [HAProxySection] = sections.filter {
             $0.lines.last { $0.words[0] == "cookie" }?.arguments.first == cookie.arguments.first && $0.hasServers
         }

@@ -1,3 +1,5 @@
+import ApusConfiguration
+
 // Reports HAProxy lines whose translation is close but not exact.
 
 extension HAProxyImporter {
@@ -29,10 +31,7 @@ extension HAProxyImporter {
             }
         }
         let lines = sections.flatMap(\.lines)
-        let rewrites = lines.filter { $0.isPathReplacement }.map {
-            SimplifiedPathRewrite($0.arguments[0], $0.arguments[1].replacing("\\1", with: "$1"))
-        }
-        var all = Array(rewrites.compactMap(\.unanchoredRegexWarning).prefix(1))
+        var all = Array(lines.compactMap(\.pathReplacement?.unanchoredRegexWarning).prefix(1))
         if let mode = lines.first(where: { $0.words == ["mode", "http"] }) {
             diagnostics.add(.mayBreak, mode.text, at: mode.position, ImportDiagnostic.upgradeAdvice)
             all.append("without timeout http-request, request headers must arrive within 10s")
@@ -51,7 +50,42 @@ extension HAProxyImporter {
     }
 }
 
+extension HAProxyRuleTranslator {
+    /// Reports a prefix rewrite without `^`, and closes the paths that would evade a later access rule because of it.
+    func unanchoredSteps(
+        of line: HAProxyLine,
+        when: ConditionExpression,
+        before rules: ArraySlice<HAProxyLine>,
+        _ steps: [RoutingTreeNode]
+    ) -> [RoutingTreeNode] {
+        guard let rewrite = line.pathReplacement, let warning = rewrite.unanchoredRegexWarning,
+            let prefix = rewrite.replacedPrefix
+        else { return [] }
+        // An opaque rewrite can be undone only in conditions that ignore the path.
+        let opaque: ConditionalPathRewrite = ConditionalPathRewrite(appliesWhen: when, kind: .other)
+        var restricts: Bool = rules.contains(where: \.deniesClients)
+        for step in steps {
+            _ = step.changingRoutes { restricts = restricts || $0.deniesRequests || $0.settings["basic_auth"] != nil }
+        }
+        let access: [HAProxyLine] = rules.filter { $0.deniesClients || $0.admitsClients }
+        let ignoresPath: Bool = access.map(conditionParser.condition).allSatisfy(opaque.canUndoRewrite)
+        guard restricts, !ignoresPath || !steps.allSatisfy(opaque.canUndoRewrite) else {
+            diagnostics.add(.mayBreak, line.text, at: line.position, warning)
+            return []
+        }
+        let advice: String = "paths with \(prefix)/ in the middle would evade access rules: add ^ and import again"
+        let inner: StringMatchPattern = StringMatchPattern(kind: .regexSearch, text: "^(?!\(prefix)/).+\(prefix)/")
+        let comment: String = diagnostics.add(.returns501, line.text, at: line.position, advice)
+        return [.route(.all([when, .condition(.path, [inner])]), .notImplemented(comment))]
+    }
+}
+
 extension HAProxyLine {
+    fileprivate var pathReplacement: SimplifiedPathRewrite? {
+        isPathReplacement
+            ? SimplifiedPathRewrite(arguments[0], arguments[1].unescapedReplacement.replacing("\\1", with: "$1")) : nil
+    }
+
     fileprivate var isPathReplacement: Bool {
         ["http-request replace-path", "http-request replace-pathq", "http-request replace-uri"].contains(keyword)
             && arguments.count > 1

@@ -97,6 +97,8 @@ extension HAProxyImporter {
                 drains
                 ? "sessions leave a draining backend after sticky.drain_deadline, by default 5m"
                 : "a backend that returns 404 is marked down, not drained"
+            let lastResort: String = "if all backends return 404, they keep serving: for 503, set strict_health"
+            if drains, !pool.isStrict { diagnostics.add(.changed, line.text, at: line.position, lastResort) }
             if !drains || pool.settings["sticky"] != nil {
                 diagnostics.add(.changed, line.text, at: line.position, advice)
             }

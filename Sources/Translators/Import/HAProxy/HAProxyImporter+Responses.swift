@@ -61,6 +61,7 @@ extension HAProxyImporter {
             diagnostics.add(.unneeded, line.text, at: line.position, "Apus has built-in error pages")
         } else if (line.words.contains("file") ? [".html", ".json", ".txt"] : [".http"]).contains(where: path.hasSuffix)
         {
+            diagnostics.reportErrorPage(try? environment.readFile(at: path), of: line.origin)
             return path
         } else {
             diagnostics.add(
@@ -99,7 +100,19 @@ extension HAProxyImporter {
                 $0.changingRoutes { route in
                     let isError: Bool =
                         route.fixedStatus == status && route.actionSettings["respond.body"] == nil
-                        && route.origin?.directive.hasPrefix("http-request return") != true
+                    if isError, let rule = route.origin?.directive, rule.hasPrefix("http-request return"),
+                        !rule.contains("default-errorfiles")
+                    {
+                        // A response with a content type gets no error page.
+                        let key: String = "respond.headers.content-type"
+                        return route.actionSettings[key] = route.actionSettings[key] ?? "text/plain"
+                    }
+                    if status == 503, route.isProxied,
+                        head?.isStockErrorPage(for: 503) == false || line.words.contains("file")
+                    {
+                        let advice: String = "a failed backend connection gets 502 or 504: define this page for those"
+                        diagnostics.add(.changed, line.text, at: line.position, advice)
+                    }
                     guard isError || route.isProxied, route.customErrorStatuses.insert(status).inserted, let head else {
                         return
                     }

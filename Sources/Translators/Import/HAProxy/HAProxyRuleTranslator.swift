@@ -46,8 +46,7 @@ struct HAProxyRuleTranslator {
     func routingSteps(followedBy laterSteps: [RoutingTreeNode]) -> [RoutingTreeNode] {
         var steps: [RoutingTreeNode] = []
         var changes: [RouteModification] = []
-        // The conditions of the `allow` rules so far, by rule type. Matching requests skip all later rules of that
-        // type.
+        // The conditions of the `allow` rules so far, by rule type. Matching requests skip later rules of that type.
         var allowed: [String: [ConditionExpression]] = [:]
         // Later rules match against the path as rewritten by earlier rules.
         var rewritten: ConditionalPathRewrite?
@@ -77,6 +76,7 @@ struct HAProxyRuleTranslator {
             } else if let rules = translateResponseRule(line, when: when) {
                 changes += rules
             } else if let change = translateHeaderOrPathRule(line, when: when) {
+                steps += unanchoredSteps(of: line, when: when, before: lines[(index + 1)...], laterSteps)
                 changes += change.map { change in
                     var change = change
                     let path: ConditionExpression? = rewritten?.undoingRewrite(in: change.pathCondition)

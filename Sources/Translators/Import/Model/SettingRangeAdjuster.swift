@@ -17,7 +17,7 @@ struct SettingRangeAdjuster {
         "timeouts.connect", "timeouts.response", "timeouts.idle", "timeouts.tunnel", "timeouts.keepalive",
         "retries.per_try_timeout", "queue.timeout", "health_check.interval", "health_check.timeout",
         "passive_health.base_ejection", "passive_health.max_ejection", "slow_start.window", "sticky.cookie.ttl",
-        "hash_balance_factor", "sticky.table.ttl", "sticky.table.limit",
+        "hash_balance_factor",
     ]
     private static let limits: [Limit] =
         [("timeouts.head", .timeout), ("timeouts.body", .timeout)] + declared(poolKeys, in: "pools") + [
@@ -58,6 +58,11 @@ struct SettingRangeAdjuster {
             )
             listener.routes[index].actionSettings["pools"] = .list(shares)
         }
+    }
+
+    func adjustStickyTable(of pool: inout ImportedConfig.Pool) {
+        let limits: [Limit] = Self.declared(["sticky.table.ttl", "sticky.table.limit"], in: "pools")
+        pool.comments += adjust(&pool.settings, to: limits, keyPrefix: "pools.\(pool.name).")
     }
 
     private func adjust(_ pool: inout ImportedConfig.Pool) {

@@ -11,12 +11,27 @@ extension NginxImporter {
         let all: [NginxDirective] = main + main.flatMap(\.descendants)
         for directive in all {
             if let advice = Self.caveat(of: directive, among: all) { reportBehaviorDifference(directive, advice) }
+            if directive.name == "location" { reportRestoredPrefix(in: directive) }
             if directive.name == "proxy_set_header", directive.firstArgument.lowercased() == "upgrade",
                 !["", "websocket"].contains(directive.arguments.last?.lowercased())
             {
                 diagnostics.add(.mayBreak, directive.text, at: directive.position, ImportDiagnostic.upgradeAdvice)
             }
         }
+    }
+
+    private func reportRestoredPrefix(in location: NginxDirective) {
+        let block: [NginxDirective] = location.block ?? []
+        guard let pass = block.last(where: { $0.name == "proxy_pass" }),
+            !block.contains(where: { $0.text == "proxy_redirect off" })
+        else { return }
+        let uri: String = NginxProxyPassTarget(pass.firstArgument, isGRPC: false)?.path ?? ""
+        let rewrite: NginxDirective? = block.first { $0.name == "rewrite" && $0.arguments.last == "break" }
+        guard rewrite != nil || uri.hasPrefix("/") && uri != location.arguments.last else { return }
+        let advice: String =
+            "Apus restores a replaced prefix in a backend's absolute redirects unless they start with it; "
+            + "nginx does so always for proxy_pass, never for rewrite: review rewrite_back.locations"
+        diagnostics.add(.mayBreak, pass.text, at: pass.position, advice)
     }
 
     private static func caveat(of directive: NginxDirective, among all: [NginxDirective]) -> String? {

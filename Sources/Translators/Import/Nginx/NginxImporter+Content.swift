@@ -24,8 +24,7 @@ extension NginxImporter {
     private func contentStepsWithoutAuth(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?)
         -> [RoutingTreeNode]
     {
-        var scope: NginxScope = scope
-        let steps = denySteps(in: scope)
+        var steps: [RoutingTreeNode] = denySteps(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.deniesRequests { return steps }
         let handlers = block.filter { Self.contentHandlerDirectives.contains($0.name) && $0.firstArgument != "off" }
         let handler = handlers.last { $0.name.hasSuffix("_pass") } ?? handlers.last
@@ -48,7 +47,7 @@ extension NginxImporter {
             default: return steps + [stepReturning501(directive)]
             }
         }
-        if handler == nil { addNotFoundFallback(to: &scope) }
+        if handler == nil { steps += notFoundFallbackSteps(in: scope, location: location) }
         if let tried = scope.tryFilesDirective, internalRedirectDepth < Self.maxInternalRedirectDepth,
             let next = fallbackLocation(of: tried, in: scope)
         {
@@ -76,16 +75,38 @@ extension NginxImporter {
         return steps + (staticFileSteps(in: scope, location: location) ?? [stepReturning501(source)])
     }
 
-    /// Treats `error_page 404 = @app` in a static location as the fallback of `try_files`.
-    private func addNotFoundFallback(to scope: inout NginxScope) {
+    /// The steps for the requests that `error_page 404 = @app` certainly sends to the backend if no file is found.
+    private func notFoundFallbackSteps(in scope: NginxScope, location: NginxLocation?) -> [RoutingTreeNode] {
         let paths: [String] = scope.tryFilesDirective?.arguments ?? ["$uri", "$uri/", "=404"]
-        guard !isInErrorPage, paths.last == "=404",
-            var page = scope.peek("error_page").first(where: \.isNotFoundFallback),
-            page.arguments.contains("="), fallbackLocation(of: page, in: scope) != nil
-        else { return }
-        page.receipt.consume()
-        (page.name, page.arguments) = ("try_files", Array(paths.dropLast() + page.arguments.suffix(1)))
-        scope = scope.entering([page])
+        func page(for status: Int) -> NginxDirective? {
+            scope.peek("error_page").first { $0.errorStatuses.contains(status) }
+        }
+        guard !isInErrorPage, paths.last == "=404", internalRedirectDepth < Self.maxInternalRedirectDepth,
+            let own = page(for: 404), own.arguments.contains("="), let next = fallbackLocation(of: own, in: scope)
+        else { return [] }
+        own.receipt.consume()
+        // nginx responds with 405 to other methods, and with 403 for a directory without an index file.
+        var conditions: [ConditionExpression] = []
+        if page(for: 405)?.arguments.last != own.arguments.last {
+            conditions.append(.condition(.method, [.exact("GET"), .exact("HEAD")]))
+        }
+        if page(for: 403)?.arguments.last != own.arguments.last, paths.contains(where: { $0.hasSuffix("/") }) {
+            conditions.append(.not(directoryCondition(in: scope, location: location)))
+        }
+        var tried: NginxDirective = own
+        (tried.name, tried.arguments) = ("try_files", Array(paths.dropLast() + own.arguments.suffix(1)))
+        let fallback: [RoutingTreeNode] = steps(ofFallback: next, for: own, in: scope, location: location)
+        if let files = staticFileSteps(in: scope.entering([tried]), location: location, fallbackSteps: fallback) {
+            let advice: String =
+                "only GET and HEAD for files reach the backend: to send it POST and all else, use try_files instead"
+            if !conditions.isEmpty { diagnostics.add(.broken, own.text, at: own.position, advice) }
+            return [.group(ConditionExpression.all(conditions).simplified, files)]
+        }
+        let advice: String = "missing files get 404: add routes with both 'files' and 'pool'"
+        if scope.rootDirective != nil { diagnostics.add(.broken, own.text, at: own.position, advice) }
+        let isKnown: ConditionExpression = .condition(.method, [.exact("GET"), .exact("HEAD"), .exact("POST")])
+        return scope.tryFilesDirective == nil && page(for: 405) == nil
+            ? [.route(.not(isKnown), .responding(withStatus: 405))] : []
     }
 
     /// The routing steps of the named location that a `try_files` in `scope` falls back to.

@@ -86,23 +86,22 @@ extension NginxImporter {
     private func reportHeaderDifferences(of route: ImportedRoute, in scope: NginxScope) {
         let own = commonRouteSettings(in: scope)
         let keys = ["response_headers", "response_rules"]
-        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.tryFilesDirective else {
+        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.fallbackDirective else {
             return
         }
-        let advice =
-            "static files get the response headers of the try_files fallback; add a separate route for them"
+        let advice: String = "static files get the response headers of the fallback; add a separate route for them"
         diagnostics.add(.changed, tried.text, at: tried.position, advice)
     }
 
     /// Warns if static files would need credentials that nginx requires only for the `try_files` fallback.
     private func reportInheritedAuthentication(of fallback: ImportedRoute, in scope: NginxScope) {
-        guard let tried = scope.tryFilesDirective,
+        guard let tried = scope.fallbackDirective,
             authentication(in: scope) == nil || allowsAddressOrCredentials(in: scope),
             InvalidSettingRemover.authSettingNames.contains(where: { fallback.settings[$0] != nil })
         else { return }
         reportBehaviorDifference(
             tried,
-            "static files inherit the authentication of the try_files fallback; add a separate route for them"
+            "static files inherit the authentication of the fallback; add a separate route for them"
         )
     }
 
@@ -198,6 +197,14 @@ extension NginxImporter {
             "these headers apply to all HTML pages of the enclosing location, not only \(page); "
             + "they replace headers of the same name and keep the others"
         diagnostics.add(.changed, candidate.directive.text, at: candidate.directive.position, advice)
+    }
+}
+
+extension NginxScope {
+    /// The `try_files`, or the `error_page` from which the importer derived it.
+    fileprivate var fallbackDirective: NginxDirective? {
+        peek("error_page").first { $0.position == tryFilesDirective?.position && $0.isNotFoundFallback }
+            ?? tryFilesDirective
     }
 }
 

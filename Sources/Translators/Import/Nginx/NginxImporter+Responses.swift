@@ -65,6 +65,13 @@ extension NginxImporter {
                 )
             }
             guard let path else { continue }
+            if codes.contains(where: possible.contains) {
+                diagnostics.reportErrorPage(try? environment.readFile(at: path), of: directive.origin)
+                for header in page.hasPrefix("/") ? scope.scope(for: page).peek("add_header") : []
+                where header.arguments.last == "always" && !scope.peek("add_header").map(\.text).contains(header.text) {
+                    reportBehaviorDifference(header, "error pages get only the headers of the route that failed")
+                }
+            }
             let isForAll = usual.isSubset(of: codes)
             for code in codes where !isForAll || code < 500 { settings[["error_pages", "\(code)"]] = .text(path) }
             if isForAll { settings["error_pages.5xx"] = .text(path) }

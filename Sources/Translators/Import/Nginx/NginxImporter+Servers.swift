@@ -279,6 +279,11 @@ extension NginxImporter {
             entry.server.block?.contains { $0.name == "ssl_reject_handshake" && $0.firstArgument == "on" } ?? false
         }
         if rejects { tls["strict_sni"] = "true" }
+        if rejects || certificates.count > 1 {
+            let advice: String = "Apus selects certificates by their own names, so a server_name that none has "
+            let effect: String = rejects ? "is rejected by strict_sni" : "gets the first one"
+            diagnostics.add(.mayBreak, "ssl_certificate", at: entries[0].server.position, advice + effect)
+        }
         if let client = clients.lazy.compactMap({ $0 }).first {
             tls["client_certificates.ca"] = .text(client.ca)
             tls["client_certificates.crl"] = client.crl.map { .text($0) }

@@ -54,6 +54,10 @@ extension NginxImporter {
     /// Translates `error_page 404 =200 /index.html` into an additional path to try.
     func addNotFoundFallbackPage(to root: inout NginxDocumentRoot, in scope: NginxScope) {
         guard let directive = scope.allDirectives("error_page").last(where: \.isNotFoundFallback) else { return }
+        // `notFoundFallbackSteps` imports or reports a backend as the fallback.
+        if directive.arguments.contains("="), scope.namedLocation(directive.arguments.last)?.isProxied == true {
+            return
+        }
         guard let pages = fallbackPaths(for: directive.arguments.last ?? "", in: root, scope: scope) else {
             let advice: String = "unsupported or protected fallback page: if it is public, add it to files.try"
             diagnostics.add(.broken, directive.text, at: directive.position, advice)

@@ -158,7 +158,9 @@ final class NginxImporter {
                 all.append("a request whose If-Modified-Since is later than the file's date gets 304")
             }
         }
-        if routes.contains(where: { $0.actionSettings["files"] != nil && $0.actionSettings.entries.count > 1 }) {
+        if routes.contains(where: {
+            $0.actionSettings["files"] != nil && $0.actionSettings.entries.count > 1 && $0.match.methods.isEmpty
+        }) {
             all.append("a POST to an existing file goes to the fallback instead of getting 405")
         }
         if httpBlock.flatMap(\.descendants).contains(where: {
