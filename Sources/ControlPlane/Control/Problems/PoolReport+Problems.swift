@@ -50,7 +50,14 @@ extension PoolReport {
         let members: [String] = (active?.disagreements ?? [:]).map { "\($0) (\($1.replacing("_", with: " ")))" }
         guard !members.isEmpty else { return nil }
         let names: Part = Part(members.sorted().joined(separator: ", "), subject: "nodes")
-        return ClusterProblem(.error, .activeBackend, [names, " may not be using the active backend of ", pool])
+        let effect: [Part] =
+            active?.disagreements.values.contains("no_quorum") == true
+            ? ["; members without a quorum reject all clients"] : []
+        return ClusterProblem(
+            .error,
+            .activeBackend,
+            [names, " may not be using the active backend of ", pool] + effect
+        )
     }
 
     /// Warns that the quorum of a `single_active` pool needs every host that still votes.
