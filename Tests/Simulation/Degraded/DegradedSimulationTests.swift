@@ -20,10 +20,10 @@ import Testing
     }
 
     @Test(arguments: [
-        ("partial", 0.03), ("half broken", 0.02), ("broken", 0.02), ("broken, long requests", 0.02),
-        ("unavailable", 0.02),
-        ("broken, high rate", 0.02), ("broken, bad network", 0.02), ("one of two broken", 0.045), ("limited", 0.03),
-        ("partial, high rate", 0.02), ("hanging", 0.04), ("most broken", 0.08), ("zone broken", 0.12),
+        ("partial", 0.027), ("half broken", 0.02), ("broken", 0.02), ("broken, long requests", 0.02),
+        ("unavailable", 0.012),
+        ("broken, high rate", 0.01), ("broken, bad network", 0.02), ("one of two broken", 0.04), ("limited", 0.03),
+        ("partial, high rate", 0.02), ("hanging", 0.04), ("most broken", 0.06), ("zone broken", 0.12),
     ])
     func a_sick_backend_is_avoided(name: String, maxFailed: Double) throws {
         for (algorithm, nodes) in [("round_robin", 1), ("least_connections", 3)] {
