@@ -54,29 +54,6 @@ import Testing
         }
     }
 
-    @Test(
-        arguments: [
-            ("POST", "", 3), ("POST", ", queue: {limit: 4}", 2), ("POST", ", abort_on_close: true", 0), ("GET", "", 0),
-        ],
-        [true, false]
-    )
-    func it_waits_for_a_restarting_backend(request: (method: String, keys: String, delivered: Int), isHTTP2: Bool)
-        throws
-    {
-        try TwoSites.run(pools: request.keys) { sites, harness in
-            for _ in 0..<3 { try self.sendAndLeave(request.method, isHTTP2: isHTTP2, harness) }
-            while !harness.connector.pendingConnects.isEmpty { harness.refuse() }
-            var backends: [FakeConnection] = []
-            for _ in 0..<5 {
-                harness.advanceTime(.milliseconds(100))
-                while let backend = try harness.accept() { backends.append(backend) }
-            }
-            #expect(backends.count { $0.text.contains("beacon") } == request.delivered)
-            for backend in backends { sites.send(TwoSites.ok, from: backend) }
-            #expect(harness.heldResources == [])
-        }
-    }
-
     @Test func reset_and_incomplete_requests_are_canceled() throws {
         try TwoSites.run { sites, harness in
             let peer = SimulatedHTTP2Peer(try harness.client(), isServer: false)

@@ -57,31 +57,22 @@ final class DetachedConnection: Connection {
     }
 }
 
-extension Exchange {
-    /// The length of the unprocessed input that completes the request; nil unless it is delivered without its client.
-    var deliverableInputLength: Int? {
-        guard !self.method.isSafe, self.stateMachine.response == .pending,
-            self.pool?.settings.abortsOnClientHalfClose != true
-        else { return nil }
-        let input: ByteBuffer = self.connection.input.unprocessedBytes ?? ByteBuffer()
-        var (reader, rest): (BodyReader, ByteBuffer) = (self.requestBodyReader, input)
-        guard reader.isComplete || reader.read(&rest, as: .asReceived, emit: { _ in }) == .complete else { return nil }
-        return input.readableBytes - rest.readableBytes
-    }
-}
-
 extension ClientConnection {
     /// Whether the client has left, and its request is still being delivered.
     var isDetached: Bool { self.input.isHalfClosed && self.connection is DetachedConnection }
 
     /// Continues without a client that has left, if its request is complete and may change state at the backend.
     func detachIfRequestIsComplete() -> Bool {
-        guard let exchange = self.exchange, let length = exchange.deliverableInputLength, !self.worker.isStopped else {
+        guard let exchange = self.exchange, !exchange.method.isSafe, exchange.stateMachine.response == .pending,
+            exchange.pool?.settings.abortsOnClientHalfClose != true, !self.worker.isStopped
+        else { return false }
+        var input: ByteBuffer = self.input.unprocessedBytes ?? ByteBuffer()
+        var (reader, rest): (BodyReader, ByteBuffer) = (exchange.requestBodyReader, input)
+        guard reader.isComplete || reader.read(&rest, as: .asReceived, emit: { _ in }) == .complete else {
             return false
         }
-        var input: ByteBuffer = self.input.unprocessedBytes ?? ByteBuffer()
         // Pipelined requests do not start.
-        input.moveWriterIndex(to: input.readerIndex + length)
+        input.moveWriterIndex(to: input.writerIndex - rest.readableBytes)
         self.input.unprocessedBytes = input.readableBytes > 0 ? input : nil
         self.connection = DetachedConnection(
             self,

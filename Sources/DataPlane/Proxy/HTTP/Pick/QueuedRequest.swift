@@ -86,18 +86,8 @@ final class QueuedRequest: PoolWaiter {
             || self.isQueued && self.exchange.pool?.admission.awaitsQuota(self) != true
     }
 
-    /// Whether the request may wait for a backend to recover without its client.
-    ///
-    /// Half of the queue stays free for clients that are still there.
-    private var mayAwaitRecoveryAlone: Bool {
-        guard let pool = self.exchange.pool, self.exchange.deliverableInputLength != nil else { return false }
-        let others: Int = pool.shared.outageTracker.waitingRequestCount - (self.isQueued ? 1 : 0)
-        return others < pool.settings.maxQueuedRequests / 2
-    }
-
-    /// Whether a queued request must end because its client has closed or half-closed its connection.
+    /// Whether the client of a queued request has closed or half-closed its connection.
     func hasClientDisconnected(now: UInt64) -> Bool {
-        if self.isWaitingForBackendRecovery, self.mayAwaitRecoveryAlone { return false }
         // Some clients half-close right after sending a request, so do not treat that as a disconnect during the first
         // second of waiting for cluster-wide quota.
         guard now > self.arrivalTime &+ 1_000_000_000 || self.isQueuedAtFullPool else { return false }
@@ -108,7 +98,6 @@ final class QueuedRequest: PoolWaiter {
     /// Ends a queued request when its client half-closes, since the client may be gone and the queue space is better
     /// freed.
     func clientHalfClosed(now: UInt64) {
-        if self.isWaitingForBackendRecovery, self.mayAwaitRecoveryAlone { return }
         if self.isWaitingForBackendRecovery, self.exchange.stateMachine.request == .complete {
             self.exchange.respond(self.queueTimeoutReason, now: now)
         } else {
@@ -187,7 +176,7 @@ final class QueuedRequest: PoolWaiter {
         guard pool.snapshot.hasRecoverableBackend || isPaused || latestReason != .noBackend,
             let until = awaited?.deadline ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
             self.exchange.stateMachine.canWaitForBackendRecovery || awaitsFirstAttempt,
-            !self.exchange.connection.input.isHalfClosed || self.mayAwaitRecoveryAlone,
+            !self.exchange.connection.input.isHalfClosed,
             pool.admission.enqueueUntilBackendRecovers(
                 self,
                 wait: self.recoveryTimeout(in: pool),
