@@ -99,7 +99,13 @@ extension PoolSupervisor {
     }
 
     /// Returns the facts behind a backend's share, or nil unless it fails more than the others.
-    package func failureEvidence(ofBackend index: Int) -> FailureEvidence? { self.weigher?.evidence(ofBackend: index) }
+    ///
+    /// A pool that does not weigh failures knows only whether the backend's last requests all failed.
+    package func failureEvidence(ofBackend index: Int) -> FailureEvidence? {
+        if self.policy.weighsFailures { return self.weigher?.evidence(ofBackend: index) }
+        guard self.policy.algorithm.isHashBased, self.backends[index].failureDescription != nil else { return nil }
+        return FailureEvidence(failureRate: 1, trafficReason: .hashing)
+    }
 
     /// Forgets the failures of a backend that has probably restarted.
     func forgetFailures(ofBackend index: Int) {

@@ -14,10 +14,16 @@ package struct FailureEvidence: Sendable, Equatable {
         case othersShedding = "others_shedding"
         /// No backend of the pool is healthy.
         case noHealthyBackend = "no_healthy_backend"
+        /// Hash keys stay with their backend unless it is ejected.
+        case hashing
     }
 
     /// The fraction of the backend's latest requests that failed.
     package var failureRate: Double
     /// Nil if the backend gets no new traffic, as during an ejection.
     package var trafficReason: TrafficReason?
+
+    package init(failureRate: Double, trafficReason: TrafficReason?) {
+        (self.failureRate, self.trafficReason) = (failureRate, trafficReason)
+    }
 }

@@ -48,6 +48,7 @@ extension FailureReport {
             case .othersLosing: "because requests time out at the others"
             case .othersShedding: "because the others reject requests"
             case .noHealthyBackend: "because no backend is healthy"
+            case .hashing: "because only an ejection moves hash keys"
             }
     }
 }
