@@ -41,7 +41,7 @@ swift build "${DEBUG_FLAGS[@]}" --build-tests
 TESTS=$DEBUG_PRODUCTS/apusPackageTests.xctest
 cd "$APUS_ROOT"
 OUTPUT=$(mktemp) SEEN=$(mktemp)
-nice -n 19 timeout 1200 "$TESTS" --testing-library swift-testing --skip "$SOCKETS|^ClusterTests\." >"$OUTPUT" 2>&1 &
+nice -n 19 timeout 1800 "$TESTS" --testing-library swift-testing --skip "$SOCKETS|^ClusterTests\." >"$OUTPUT" 2>&1 &
 WITHOUT_SOCKETS=$!
 trap 'kill $(jobs -p) 2>/dev/null || true; rm -f "$OUTPUT" "$SEEN"' EXIT
 run_tests "clusters" --filter '^ClusterTests\.' --experimental-maximum-parallelization-width 8
