@@ -120,8 +120,8 @@ extension ErrorMessageTests {
             "8:20",
             """
             pools.api.health_check.rise: unknown key; known keys are type, method, path, host, headers, \
-            expected_statuses, service, send, expect, port, interval, timeout, healthy_threshold, unhealthy_threshold, \
-            steps, user, tls
+            expected_statuses, drain_statuses, service, send, expect, port, interval, timeout, healthy_threshold, \
+            unhealthy_threshold, steps, user, tls
             """
         ),
         ErrorCase(
@@ -129,8 +129,8 @@ extension ErrorMessageTests {
             "8:19",
             """
             pools.api.health_check: must be a mapping with the keys type, method, path, host, headers, \
-            expected_statuses, service, send, expect, port, interval, timeout, healthy_threshold, unhealthy_threshold, \
-            steps, user, tls, got off
+            expected_statuses, drain_statuses, service, send, expect, port, interval, timeout, healthy_threshold, \
+            unhealthy_threshold, steps, user, tls, got off
             """
         ),
         ErrorCase(

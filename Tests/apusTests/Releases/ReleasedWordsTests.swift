@@ -18,7 +18,7 @@ struct ReleasedWordsTests {
     /// The metrics that need a fault or setting that the recorded cluster does not have.
     private static let conditionalMetrics: Set = [
         "apus_backend_degraded", "apus_zone_spilling", "apus_pool_active_backend", "apus_pool_active_disagreements",
-        "apus_pool_quorum_lost",
+        "apus_pool_quorum_lost", "apus_sticky_entries",
         "apus_backend_standby", "apus_response_buffer_bytes", "apus_response_buffer_overflows_total",
     ]
 
