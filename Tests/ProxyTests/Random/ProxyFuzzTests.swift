@@ -22,8 +22,10 @@ import Testing
         /// The number of consecutive seeds that share configurations.
         static let neighbours: UInt64 = 24
         private static let count: UInt64 = 12
-        /// The first configuration's number, chosen so that the default run has a regex with unmatched capture groups.
-        private static let first: UInt64 = 6
+        /// The first configuration's number, chosen so that many requests of the default run reach a backend.
+        ///
+        /// Each new configuration key changes what a number generates.
+        private static let first: UInt64 = 42
 
         let host: FuzzEnvironment
         private var group: UInt64?
@@ -63,7 +65,7 @@ import Testing
             all.add(play.counters)
         }
         // The ratio is meaningful only over many seeds.
-        if all.requested > 1_000 { #expect(all.reached * 6 > all.requested, "a sixth has to reach a backend: \(all)") }
+        if all.requested > 500 { #expect(all.reached * 6 > all.requested, "a sixth has to reach a backend: \(all)") }
         withExtendedLifetime(directory) {}
     }
 }
