@@ -103,12 +103,9 @@ def a_healthy_writer_keeps_its_sessions(cluster, round):
     if round.has_switch:
         return None
     pools = set(round.writers)
-    if round.impact.invites_failover and any(node.is_old for node in cluster.nodes):
-        # With a member of the previous release, the latest change wins.
-        pools.remove("db")
     moved = {pool: name for pool, name in cluster.writers().items() if pool in pools and name != round.writers[pool]}
     spared = [node for node in cluster.nodes if node.host not in round.impact.hosts]
-    if len({node.host for node in spared if not node.is_old}) < cluster.quorum:
+    if len({node.host for node in spared}) < cluster.quorum:
         pools.remove("quorum")
     return moved or [s for s in cluster.clients.sessions if s.pool in pools and s.node in spared and (s.lost_at or 0) > round.started_at]
 

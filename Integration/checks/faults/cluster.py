@@ -45,9 +45,8 @@ class Node:
             "db": pool("abc", DATABASE_PORT, single_active=True, on_down="close", critical=True),
             "limited": pool("x", WEB_PORT, max_connections=MAX_CONNECTIONS),
             "web": pool("xy", WEB_PORT, algorithm="least_connections"),
+            "quorum": pool("abc", DATABASE_PORT, single_active={"quorum": quorum}, on_down="close"),
         }
-        if not is_old:
-            self.pools["quorum"] = pool("abc", DATABASE_PORT, single_active={"quorum": quorum}, on_down="close")
         self.database_pools = [name for name, settings in self.pools.items() if "single_active" in settings]
 
     def __repr__(self):

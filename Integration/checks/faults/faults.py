@@ -76,15 +76,13 @@ def split(cluster, node):
 
 def unplug(cluster, node):
     cluster.lan.separate([node.host], [*cluster.hosts_except(node.host), *SERVERS.values()])
-    yield Impact([node.host], is_partition=True, invites_failover=any(n.is_old for n in cluster.nodes if n.host == node.host))
+    yield Impact([node.host], is_partition=True)
 
 
 def cut_link(cluster, node):
     other = cluster.hosts_except(node.host)[0]
     cluster.lan.separate([node.host], [other])
-    # The previous release neither relays reports nor votes.
-    is_mixed = any(n.is_old for n in cluster.nodes)
-    yield Impact([node.host, other] if is_mixed else [], is_partition=is_mixed)
+    yield Impact([])
 
 
 def block_inbound(cluster, node):

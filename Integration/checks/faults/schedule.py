@@ -53,8 +53,8 @@ def run_round(cluster, fault, rng):
     victim, seconds = rng.choice(cluster.nodes), rng.choice([2, 6, 11, 16, 20])
     events = rng.sample(SWITCHES, rng.randint(0, 1)) + rng.sample(CHANGES, rng.randint(0, 2))
     rng.shuffle(events)
-    # The visitor's requests end during the fault. The previous release does not repair such a loss, so a current node gets them.
-    release = cluster.fill_client_limit(next(node for node in [victim, *cluster.nodes] if not node.is_old))
+    # The visitor's requests end during the fault.
+    release = cluster.fill_client_limit(victim)
     time.sleep(1)
     started_at, writers, steps = time.monotonic(), cluster.writers(), fault(cluster, victim)
     cluster.servers["x"].peak = 0
