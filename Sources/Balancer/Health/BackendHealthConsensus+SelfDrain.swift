@@ -46,7 +46,7 @@ extension BackendHealthConsensus {
         drainTracker = previous?.drainTracker ?? DrainTracker()
     }
 
-    /// Starts the deadlines of the backend's own drain anew.
+    /// Restarts the deadlines of the backend's own drain.
     package mutating func restartSelfDrain(now: Duration) {
         drainTracker?.current?.since = now
         drainTracker?.earliestStart = now

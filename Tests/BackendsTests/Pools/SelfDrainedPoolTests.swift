@@ -73,7 +73,7 @@ struct SelfDrainedPoolTests {
         #expect(supervisor.snapshot.isUsableByBackend == [false, true, true])
     }
 
-    @Test func deadlines_pause_during_the_last_resort_and_start_anew() throws {
+    @Test func deadlines_pause_during_the_last_resort_and_restart() throws {
         let supervisor = try supervisor()
         defer { supervisor.stop() }
         respond([404, 404, 200], in: supervisor)
