@@ -64,7 +64,7 @@ extension ErrorMessageTests {
             timeouts, tls, http2, http3, upgrades, sessions, traces, accept_from, ban, rebalance, accept_proxy, \
             trusted_proxies, trusted_headers, \
             via, max_connections, max_requests, rate_limit, client_limit, error_pages, intercept_errors, compression, \
-            rewrite_back, response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
+            cache, rewrite_back, response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
             """
         ),
         ErrorCase(

@@ -24,7 +24,7 @@ extension ErrorMessageTests {
             "8:6",
             """
             node: must be a mapping with the keys name, host, zone, threads, state_directory, max_connections, \
-            max_requests, max_memory, got nothing; indent its contents, or remove the key
+            max_requests, max_memory, cache_memory, got nothing; indent its contents, or remove the key
             """
         ),
         ErrorCase(
@@ -32,7 +32,7 @@ extension ErrorMessageTests {
             "8:7",
             """
             node: must be a mapping with the keys name, host, zone, threads, state_directory, max_connections, \
-            max_requests, max_memory, got a list
+            max_requests, max_memory, cache_memory, got a list
             """
         ),
         ErrorCase(Sample.root("drain: 5s"), "8:8", "drain: must be a mapping with the keys notice, deadline, got 5s"),

@@ -90,6 +90,10 @@ package struct Configuration: Sendable, Equatable {
         ///
         /// Nil (`auto`), the default, uses the machine's memory or the cgroup limit.
         package var maxMemoryBytes: Int?
+        /// The size of the response cache in bytes, at least 1 MiB.
+        ///
+        /// Nil (`auto`), the default, is an eighth of the memory limit, and at most 256 MiB.
+        package var cacheMemory: Int?
     }
 
     /// The `drain` section: the timing of a graceful shutdown.

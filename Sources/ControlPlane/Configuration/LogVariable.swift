@@ -28,6 +28,10 @@ extension Template {
         case route
         case pool
         case backend
+        /// How the response cache handled the request, such as `hit` or `miss`.
+        case cache
+        /// Why the response cache did not store the response.
+        case cacheDetail = "cache_detail"
         /// The RFC 9209 proxy error type.
         case error
         /// Why the proxy generated the response itself or aborted the request.

@@ -12,6 +12,8 @@ package struct ResponseSettings: Sendable, Equatable {
     package var interceptsAPIErrors = false
     /// Response compression settings (`compression`); nil if not configured.
     @Boxed package var compression: Compression?
+    /// Response cache settings (`cache`); nil if not configured.
+    @Boxed package var cache: CacheSettings?
     /// How URIs in response headers are mapped back to the client's URL (`rewrite_back`).
     ///
     /// Nil, the default, rewrites only URIs that contain the backend-facing host.
@@ -153,6 +155,7 @@ package struct ResponseSettings: Sendable, Equatable {
             interceptedStatuses: self.interceptedStatuses ?? listenerSettings.interceptedStatuses,
             interceptsAPIErrors: self.interceptedStatuses != nil,
             compression: self.compression ?? listenerSettings.compression,
+            cache: self.cache ?? listenerSettings.cache,
             reverseRewrite: self.reverseRewrite ?? listenerSettings.reverseRewrite,
             rules: self.rules ?? listenerSettings.rules
         )

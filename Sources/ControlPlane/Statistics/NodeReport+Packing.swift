@@ -13,6 +13,7 @@ extension NodeReport: BinaryPackable {
         packer.packList(&recentLogMessages)
         packer.packList(&sourceDiagnostics)
         packer.packList(&reloadFailures)
+        packer.packOptional(&cache)
     }
 }
 
@@ -25,6 +26,7 @@ extension PoolReport: BinaryPackable {
         packer.packList(&backends)
         packer.packString(&configurationSource)
         packer.packOptional(&active)
+        packer.packOptional(&cacheRequests)
     }
 }
 

@@ -19,6 +19,10 @@ extension NodeReport {
     /// Adds the report of another member, whose configuration may differ.
     package mutating func add(_ other: NodeReport, fromMember member: String) {
         traffic += other.traffic
+        if var sum = other.cache {
+            sum.add(cache ?? CacheReport())
+            cache = sum
+        }
         merge(&pools, other.pools, by: \.name) { $0.add($1, fromMember: member) }
         merge(&listeners, other.listeners, by: \.name) { $0.add($1) }
         merge(&certificates, other.certificates, by: { $0.presentedBy + " " + $0.file }) { own, new in
@@ -59,6 +63,10 @@ extension PoolReport {
         }
         queuedRequestCount &+= other.queuedRequestCount
         traffic += other.traffic
+        if var sum = other.cacheRequests {
+            sum.add(cacheRequests ?? CacheRequestCounts())
+            cacheRequests = sum
+        }
         merge(&backends, other.backends, by: \.name) { own, new in
             own.traffic += new.traffic
             if let sessions = new.recentStickySessions {

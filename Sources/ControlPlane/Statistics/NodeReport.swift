@@ -16,6 +16,8 @@ package struct NodeReport: Sendable, Equatable {
     package var sourceDiagnostics: [ConfigurationSourceDiagnostic] = []
     /// Why the last reload failed, for each node where it did; the source is the node's name once reports are merged.
     package var reloadFailures: [ConfigurationSourceDiagnostic] = []
+    /// Nil if no route caches responses.
+    package var cache: CacheReport?
 
     // MARK: Local node only
 

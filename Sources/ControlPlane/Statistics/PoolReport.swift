@@ -17,6 +17,8 @@ package struct PoolReport: Sendable, Equatable {
     package var traffic = TrafficStats()
     /// The chosen backend; nil without `single_active`.
     package var active: ActiveBackendReport?
+    /// Nil if no route caches the responses of this pool.
+    package var cacheRequests: CacheRequestCounts?
 
     // MARK: Local node only
 

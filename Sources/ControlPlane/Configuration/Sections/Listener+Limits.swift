@@ -12,7 +12,7 @@ extension Listener {
 
 extension Configuration.NodeSettings {
     /// The keys that limit the connections, requests and memory of all listeners together.
-    static let limitSettingNames = ["max_connections", "max_requests", "max_memory"]
+    static let limitSettingNames = ["max_connections", "max_requests", "max_memory", "cache_memory"]
 
     mutating func readLimits(_ section: ConfigurationSection) {
         maxConnections = section.readOptional("max_connections") { field in
@@ -21,6 +21,14 @@ extension Configuration.NodeSettings {
         maxRequests = section.readOptional("max_requests") { $0.integer(in: .validConcurrencyLimits) }
         maxMemoryBytes = section.readOptional("max_memory") { field in
             field.isKeyword("auto") ? nil : field.byteSize(in: 16 << 20...1 << 50)
+        }
+        cacheMemory = section.readOptional("cache_memory") { field in
+            field.isKeyword("auto") ? nil : field.byteSize(in: 1 << 20...1 << 50)
+        }
+        if let cacheMemory, let maxMemoryBytes, cacheMemory >= maxMemoryBytes {
+            section.field("cache_memory")?.reportError(
+                "must be less than max_memory (\(QuantitySyntax.format(bytes: maxMemoryBytes))), which includes the cache"
+            )
         }
     }
 }

@@ -1,7 +1,7 @@
 extension ResponseSettings {
     /// The response settings keys of listeners and routes.
     package static let configurationKeys = [
-        "error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules",
+        "error_pages", "intercept_errors", "compression", "cache", "rewrite_back", "response_rules",
     ]
 
     static func read(_ section: ConfigurationSection) -> Self {
@@ -9,6 +9,7 @@ extension ResponseSettings {
             errorPages: section.read("error_pages", default: [], ErrorPage.read),
             interceptedStatuses: section.readOptional("intercept_errors", readStatuses),
             compression: section.readOptional("compression", Compression.read),
+            cache: section.readOptional("cache", CacheSettings.read),
             reverseRewrite: section.readOptional("rewrite_back", ReverseRewrite.read),
             rules: section.readOptional("response_rules", ResponseRule.read)
         )

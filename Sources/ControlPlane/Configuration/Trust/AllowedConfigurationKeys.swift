@@ -16,6 +16,7 @@ package enum AllowedConfigurationKeys {
         in: """
             listeners.routes: error_pages intercept_errors pool queue_priority request_id traces upgrades
             listeners.routes.basic_auth: realm user_header users
+            listeners.routes.cache: max_ttl stale_if_error stale_while_revalidate ttl
             listeners.routes.client_limit: connections except
             listeners.routes.client_limit.key: cookie header
             listeners.routes.compression: encodings level min_size types
@@ -74,6 +75,7 @@ package enum AllowedConfigurationKeys {
             listeners.ban.key: cookie header
             listeners.ban.lists: headers interval url
             listeners.basic_auth: realm user_header users users_file
+            listeners.cache: max_ttl stale_if_error stale_while_revalidate ttl
             listeners.client_limit: connections except
             listeners.client_limit.key: cookie header
             listeners.compression: encodings level min_size types

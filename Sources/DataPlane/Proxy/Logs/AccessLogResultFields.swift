@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Backends
 import Routing
+import Statistics
 import Tracing
 
 /// The result of an exchange, TCP connection or UDP session, as values for access log templates.
@@ -15,6 +16,8 @@ struct AccessLogResultFields {
     var pool: PerLoopPoolState?
     /// The backend that was tried last, or nil if none was picked.
     var backend: SharedBackendState?
+    var cacheResult: CacheResult?
+    var cacheDetail: String?
     var failureReason: LocalResponseReason?
     var udpEndReason: UDPSessionEndReason?
     var errorDetail: InvalidResponseError?
@@ -38,6 +41,8 @@ struct AccessLogResultFields {
         case .route: self.routeNumber == 0 ? nil : "\(self.routeNumber)"
         case .pool: self.pool?.settings.name
         case .backend: self.backend?.name
+        case .cache: self.cacheResult?.rawValue
+        case .cacheDetail: self.cacheDetail
         case .error: self.failureReason.map { "\($0.proxyStatusErrorType)" }
         case .reason: self.failureReason.map { "\($0.name)" } ?? self.udpEndReason.map { "\($0.name)" }
         case .cause: self.errorDetail?.message ?? self.failureReason?.timeoutCause
