@@ -27,6 +27,7 @@ let nio = products(["NIOCore", "NIOPosix", "NIOConcurrencyHelpers"], of: "swift-
 let nioHTTP = products(["NIOHTTP1"], of: "swift-nio")
 let nioEmbedded = products(["NIOEmbedded"], of: "swift-nio")
 let tls = products(["NIOTLS"], of: "swift-nio") + products(["NIOSSL"], of: "swift-nio-ssl")
+let deque = products(["DequeModule"], of: "swift-collections")
 let logging = products(["Logging"], of: "swift-log")
 let lifecycle = products(["ServiceLifecycle", "UnixSignals"], of: "swift-service-lifecycle")
 let arguments = products(["ArgumentParser"], of: "swift-argument-parser")
@@ -75,10 +76,10 @@ let groups: KeyValuePairs<String, [Target]> = [
             name: "Proxy",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Auth", "Backends", "Balancing", "Base", "Certificates", "ClientLimits",
-                    "CLinux", "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health", "HTTPClient",
-                    "HTTPWire", "Logs", "Multiplexing", "Routing", "SharedTables", "Statistics", "Systemd", "TLS",
-                    "Tracing",
+                    "ApusConfiguration", "Auth", "Backends", "Balancing", "Base", "Caching", "Certificates",
+                    "ClientLimits", "CLinux", "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health",
+                    "HTTPClient", "HTTPWire", "Logs", "Multiplexing", "Routing", "SharedTables", "Statistics",
+                    "Systemd", "TLS", "Tracing",
                 ],
                 and: nio + tls + logging
             )
@@ -104,6 +105,10 @@ let groups: KeyValuePairs<String, [Target]> = [
             name: "ClientLimits",
             dependencies: ["ApusConfiguration", "Balancing", "Base", "HTTPWire", "Routing", "SharedTables"]
         ),
+        .target(
+            name: "Caching",
+            dependencies: modules(["ApusConfiguration", "Base", "Cryptography", "HTTPWire"], and: deque)
+        ),
         .target(name: "Encoders", dependencies: ["CISAL", "CZlib", "CZstd", "HTTPWire"]),
         .target(name: "Files", dependencies: ["ApusConfiguration", "Base", "CLinux", "Cryptography", "HTTPWire"]),
         .target(
@@ -117,10 +122,10 @@ let groups: KeyValuePairs<String, [Target]> = [
             name: "Node",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Backends", "Base", "Certificates", "ClientLimits", "Cluster", "Containers",
-                    "Control", "Cryptography", "Discovery", "EventLoops", "Files", "Gossip", "Health", "HTTPClient",
-                    "HTTPWire", "Kubernetes", "Logs", "Proxy", "Rollouts", "Routing", "SharedTables", "Statistics",
-                    "Systemd", "TLS",
+                    "ApusConfiguration", "Backends", "Base", "Caching", "Certificates", "ClientLimits", "Cluster",
+                    "Containers", "Control", "Cryptography", "Discovery", "EventLoops", "Files", "Gossip", "Health",
+                    "HTTPClient", "HTTPWire", "Kubernetes", "Logs", "Proxy", "Rollouts", "Routing", "SharedTables",
+                    "Statistics", "Systemd", "TLS",
                 ],
                 and: nio + logging + lifecycle
             )
@@ -220,6 +225,7 @@ let package = Package(
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
+        .package(url: "https://github.com/apple/swift-collections", from: "1.1.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.6.0"),
@@ -247,6 +253,10 @@ let package = Package(
         .testTarget(
             name: "MultiplexingTests",
             dependencies: ["Base", "CQUICClient", "Cryptography", "HTTPWire", "Multiplexing", "TestSupport"]
+        ),
+        .testTarget(
+            name: "CachingTests",
+            dependencies: ["ApusConfiguration", "Base", "Caching", "HTTPWire"]
         ),
         .testTarget(name: "EncodersTests", dependencies: ["CZlib", "CZstd", "Encoders", "HTTPWire"]),
         .testTarget(name: "BalancingTests", dependencies: ["Balancing", "Base"], exclude: ["Fixtures"]),
@@ -338,7 +348,7 @@ let package = Package(
             name: "ProxyTests",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "ClientLimits",
+                    "ApusConfiguration", "Backends", "Balancing", "Base", "Caching", "Certificates", "ClientLimits",
                     "Cryptography", "CZlib", "EventLoops", "Gossip", "Health", "HTTPWire", "Logs", "Multiplexing",
                     "Proxy", "Routing", "SharedTables", "Statistics", "Systemd", "TestSupport", "TestTraits", "TLS",
                     "Tracing",

@@ -64,7 +64,7 @@ import Testing
 enum PureModules {
     static let names: Set<String> = [
         "HTTPWire", "Multiplexing", "Encoders", "Balancing", "Health", "Statistics", "Tracing", "Cryptography",
-        "Auth",
+        "Auth", "Caching",
         "Gossip", "ClusterLimits", "Configuration", "Import", "SharedTables", "Rollouts",
     ]
     /// The modules that pure ones may import.

@@ -1,0 +1,94 @@
+import Base
+import Cryptography
+import HTTPWire
+
+/// A hash that names the responses to purge, and is the same on all nodes.
+///
+/// Members exchange these values, so a release must not change them. They come from SHA-256, so that an application
+/// cannot choose a tag that collides with another host's key.
+package struct PurgeKey: Hashable, Sendable {
+    private enum Kind: UInt8 {
+        case url = 1
+        case prefix, tag, hostTag
+    }
+
+    /// Longer prefixes are cut to this many path segments, which purges more and bounds the keys of a response.
+    static let maxPrefixSegments = 12
+
+    package let rawValue: UInt64
+
+    /// Matches every response.
+    package static let all = PurgeKey(rawValue: 0)
+
+    /// Matches a host and path, with any scheme, port and query.
+    package static func url(host: String, target: String) -> PurgeKey {
+        key(.url, host: normalized(host: host), segments(of: target).joined(separator: [slash]))
+    }
+
+    /// Matches a host's paths that begin with the same whole segments.
+    package static func prefix(host: String, target: String) -> PurgeKey {
+        let segments = segments(of: target).filter { !$0.isEmpty }.prefix(maxPrefixSegments)
+        return key(.prefix, host: normalized(host: host), segments.joined(separator: [slash]))
+    }
+
+    /// Matches a tag on every host, for operators.
+    package static func tag(_ tag: String) -> PurgeKey {
+        key(.tag, host: [], tag.utf8)
+    }
+
+    /// Matches a tag on one host, for applications.
+    package static func tag(_ tag: String, host: String) -> PurgeKey {
+        key(.hostTag, host: normalized(host: host), tag.utf8)
+    }
+
+    /// Returns every key except ``all`` that matches a response, given the host and target as the client sent them.
+    package static func matching(host: String, target: String, tags: [String]) -> [PurgeKey] {
+        let (host, segments) = (normalized(host: host), segments(of: target))
+        let depth = min(segments.count { !$0.isEmpty }, maxPrefixSegments)
+        var keys: [PurgeKey] = []
+        keys.reserveCapacity(2 + depth + 2 * tags.count)
+        keys.append(key(.url, host: host, segments.joined(separator: [slash])))
+        for count in 0...depth { keys.append(key(.prefix, host: host, segments[..<count].joined(separator: [slash]))) }
+        for tag in tags { keys += [Self.tag(tag), key(.hostTag, host: host, tag.utf8)] }
+        return keys
+    }
+
+    private static let slash = UInt8(ascii: "/")
+    private static let dot = UInt8(ascii: ".")
+
+    private static func key(_ kind: Kind, host: [UInt8], _ name: some Sequence<UInt8>) -> PurgeKey {
+        var input = [kind.rawValue]
+        input += host
+        input.append(0)
+        input += name
+        let hash: UInt64 = SHA256.hash(input).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
+        return PurgeKey(rawValue: max(hash, 1))
+    }
+
+    /// Returns the host in lower case, without a port or trailing dots, and an IPv6 address in canonical form.
+    private static func normalized(host: String) -> [UInt8] {
+        let bytes = Array(host.lowercased().utf8)
+        if bytes.first == UInt8(ascii: "[") {
+            let literal = bytes.dropFirst().prefix { $0 != UInt8(ascii: "]") }
+            return literal.withUnsafeBytes { IPAddress(text: $0) }.map { Array($0.text.utf8) } ?? Array(literal)
+        }
+        var name = bytes.prefix { $0 != UInt8(ascii: ":") }
+        while name.last == dot { name.removeLast() }
+        return Array(name)
+    }
+
+    /// Returns the segments of the normalized path, of which the last is empty after a trailing slash.
+    private static func segments(of target: String) -> [ArraySlice<UInt8>] {
+        let raw = Array(target.utf8.prefix { $0 != UInt8(ascii: "?") && $0 != UInt8(ascii: "#") })
+        let parts = raw.withUnsafeBytes { RequestPath.normalized($0) }
+            .split(separator: slash, omittingEmptySubsequences: false)
+        var segments: [ArraySlice<UInt8>] = []
+        // A target in absolute form begins with a scheme and an authority.
+        for part in parts.dropFirst(parts[0].isEmpty ? 1 : 2) {
+            if segments.last?.isEmpty == true { segments.removeLast() }
+            if part == [dot, dot] { _ = segments.popLast() }
+            segments.append(part == [dot] || part == [dot, dot] ? [] : part)
+        }
+        return segments
+    }
+}
