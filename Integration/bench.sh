@@ -15,7 +15,7 @@
 #                                     counts instructions per request beside APUS_OLD, and fails at 5 % more, or above --limit
 #
 #   --peers NAME,...    the proxies to compare with: haproxy, nginx, envoy; default: all three, or haproxy,nginx with --quick.
-#                       The name `earlier` selects the Apus binary in APUS_OLD
+#                       haproxy-trixie and nginx-trixie are Debian 13's, and need root; `earlier` is the Apus binary in APUS_OLD
 #   --slices            switches between the proxies every 50 ms, which compares CPU time more precisely but omits latency
 #   --limit RATIO       fails when Apus took more than RATIO times the CPU time of another proxy
 #
@@ -170,6 +170,8 @@ version_of() {
         apus) "$APUS" --version ;;
         haproxy) "$HAPROXY" -v | awk '{ print $3; exit }' ;;
         nginx) nginx -v 2>&1 | sed 's/.*nginx.//' ;;
+        haproxy-trixie) "${TRIXIE_HAPROXY[@]}" -v | awk 'NR == 1 { print $3 }' ;;
+        nginx-trixie) "${TRIXIE_NGINX[@]}" -v 2>&1 | sed 's/.*nginx.//' ;;
         envoy) echo "$ENVOY_VERSION" ;;
         earlier) "${APUS_OLD:?}" --version ;;
         nghttpx) nghttpx --version | sed 's/.*nghttp2.//' ;;
@@ -178,10 +180,10 @@ version_of() {
 
 # Sets PEERS from a comma-separated list.
 select_peers() {
-    local peer
+    local peer known='haproxy haproxy-trixie nginx nginx-trixie envoy earlier'
     PEERS=${1//,/ }
     for peer in $PEERS; do
-        [[ " haproxy nginx envoy earlier " == *" $peer "* ]] || die "unknown peer $peer; available peers: haproxy, nginx, envoy, earlier"
+        [[ " $known " == *" $peer "* ]] || die "unknown peer $peer; available peers: ${known// /, }"
         [[ $peer != earlier || -x ${APUS_OLD:-} ]] || die "--peers earlier requires APUS_OLD to be the path of an Apus binary"
     done
     [[ -n ${PEERS// /} ]] || die "--peers needs names, such as haproxy,nginx"
@@ -282,6 +284,8 @@ source "$SUPPORT/bench_content.sh"
 source "$SUPPORT/bench_layer4.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_rounds.sh
 source "$SUPPORT/bench_rounds.sh"
+# shellcheck source-path=SCRIPTDIR source=support/bench_trixie.sh
+source "$SUPPORT/bench_trixie.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_production.sh
 source "$SUPPORT/bench_production.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_amounts.sh
@@ -291,6 +295,7 @@ source "$SUPPORT/bench_cluster.sh"
 # shellcheck source-path=SCRIPTDIR source=wan/transfers.sh
 source "$APUS_ROOT/Integration/wan/transfers.sh"
 if [[ $PEERS == *haproxy* ]]; then find_haproxy; fi
+if [[ $PEERS == *trixie* ]]; then install_trixie_peers; fi
 if [[ $PEERS == *envoy* ]]; then install_envoy; fi
 ulimit -Sn "$((2 * (IDLE_CONNECTIONS > 2048 ? IDLE_CONNECTIONS : 2048) + 1024))" || die "too few open files allowed (ulimit -Hn)"
 

@@ -7,8 +7,10 @@ find_haproxy() {
     "$HAPROXY" -v >/dev/null 2>&1 || die "HAPROXY=$HAPROXY does not run"
 }
 
+# start_haproxy NAME [COMMAND...]
 start_haproxy() {
     local name=$1 port
+    shift
     port=$(free_port)
     {
         cat <<CONF
@@ -30,7 +32,7 @@ $(each_backend "    server bNUMBER ADDRESS check inter 5s ${GRPC:+proto h2} ${PR
 CONF
         "haproxy_$LAYER" "$port"
     } >"$WORK/$name.cfg"
-    start "$name" taskset --cpu-list "$PROXY_CORES" "$HAPROXY" -db -f "$WORK/$name.cfg"
+    start "$name" taskset --cpu-list "$PROXY_CORES" "${@:-$HAPROXY}" -db -f "$WORK/$name.cfg"
     PROXY_ADDRESS=127.0.0.1:$port
 }
 

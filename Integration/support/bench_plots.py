@@ -8,6 +8,8 @@ COLOURS = {
     "apus without cluster": "#a387c9",
     "haproxy": "#2f7fd6",
     "nginx": "#2d9f58",
+    "haproxy-trixie": "#79b1ee",
+    "nginx-trixie": "#74c994",
     "envoy": "#d17a1f",
 }
 OTHER = "#888888"

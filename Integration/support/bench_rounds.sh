@@ -12,7 +12,7 @@ source "$SUPPORT/debian_programs.sh"
 peers_among() {
     local peer
     for peer in $PEERS; do
-        if [[ " $* " == *" $peer "* ]]; then printf '%s ' "$peer"; fi
+        if [[ " $* " == *" ${peer%-trixie} "* ]]; then printf '%s ' "$peer"; fi
     done
 }
 
@@ -173,10 +173,9 @@ compare_http2() {
 
 # Sets NGINX to the nginx of Debian 13, since that of Debian 12 has no HTTP/3; needs root.
 use_http3_nginx() {
-    require_packages mmdebstrap
-    make_debian trixie
-    mapfile -t NGINX < <(command_of_debian trixie /usr/sbin/nginx)
-    printf 'nginx of HTTP/3\t%s\n' "$("${NGINX[@]}" -v 2>&1 | sed 's/.*nginx.//')" >>"$RESULTS/context"
+    install_trixie_peers
+    NGINX=("${TRIXIE_NGINX[@]}")
+    printf 'nginx of HTTP/3\t%s\n' "$(version_of nginx-trixie)" >>"$RESULTS/context"
 }
 
 # GETs over HTTP/3: compare_http3 PATH CONNECTIONS STREAMS
