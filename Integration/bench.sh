@@ -54,6 +54,8 @@ CASES=(
     "packaged|request|small GETs with an access log in JSON, Apus as two clustered instances"
     "files-4k|request|files of 4 KiB from a directory"
     "files-1m|request|files of 1 MiB from a directory"
+    "cache-4k|request|cache hits of 4 KiB"
+    "cache-256k|request|cache hits of 256 KiB"
     "tls-get|request|small GETs over TLS"
     "tls-full|connection|a TLS connection for each small GET, full handshakes"
     "tls-resumed|connection|a TLS connection for each small GET, resumed sessions"
@@ -132,6 +134,7 @@ run_case() {
         access-log) ACCESS_LOG=yes PEERS="$PEERS apus-unlogged" compare http_load /tiny ;;
         packaged) PACKAGED=yes ACCESS_LOG=yes compare http_load /tiny ;;
         files-*) compare_files "/${CASE#files-}" ;;
+        cache-*) compare_cache_hits "${CASE#cache-}" ;;
         tls-get) SCHEME=https compare http_load /tiny ;;
         tls-full | tls-resumed) compare_handshakes "${CASE#tls-}" ;;
         h2-get) compare_http2 /tiny ;;
@@ -174,6 +177,7 @@ version_of() {
         nginx-trixie) "${TRIXIE_NGINX[@]}" -v 2>&1 | sed 's/.*nginx.//' ;;
         envoy) echo "$ENVOY_VERSION" ;;
         earlier) "${APUS_OLD:?}" --version ;;
+        varnish) varnishd -V 2>&1 | sed -n 's/.*(varnish-\([^ ]*\).*/\1/p' ;;
         nghttpx) nghttpx --version | sed 's/.*nghttp2.//' ;;
     esac
 }
@@ -280,6 +284,8 @@ TMPDIR=$WORK_PARENT source "$APUS_ROOT/Integration/support/servers.sh"
 source "$SUPPORT/bench_proxies.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_content.sh
 source "$SUPPORT/bench_content.sh"
+# shellcheck source-path=SCRIPTDIR source=support/bench_cache.sh
+source "$SUPPORT/bench_cache.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_layer4.sh
 source "$SUPPORT/bench_layer4.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_rounds.sh

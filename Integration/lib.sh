@@ -108,6 +108,7 @@ require_packages() {
         is_installed "$package" || die "$package is still missing after apt-get install"
         case $package in
             apache2 | glewlwyd | nginx | haproxy | patroni | postgresql | prometheus | redis-server) keep_from_boot "$package" ;;
+            varnish) keep_from_boot varnish && keep_from_boot varnishncsa ;;
             etcd-server | mariadb-server) keep_from_boot "${package%-server}" ;;
         esac
     done

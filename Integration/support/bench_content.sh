@@ -33,13 +33,16 @@ prepare() {
     BACKEND_LINES="set \$kib $kib; location = /chunked { ssi on; ssi_types text/plain; return 200 \"$(printf "\$kib%.0s" {1..16})\"; }"
     # Nothing says of this one that it may come again.
     BACKEND_LINES+=" location = /unnamed-text { alias $WORK/www/text; etag off; add_header Last-Modified ''; }"
+    BACKEND_LINES+=" location /cached/ { alias $WORK/www/; expires 1d; access_log $WORK/fetches.log; }"
     for name in first second; do
         start_backend "$name" '' "${ON_LOAD_CORE[@]}"
         BACKENDS+=("127.0.0.1:$PORT")
     done
     (umask 077 && openssl rand -base64 32 >"$WORK/shared.key")
     head --bytes 2048 /dev/urandom >"$WORK/www/2k"
+    head --bytes 4096 /dev/urandom >"$WORK/www/4k"
     head --bytes 65536 /dev/urandom >"$WORK/www/64k"
+    head --bytes 262144 /dev/urandom >"$WORK/www/256k"
     head --bytes 1048576 /dev/urandom >"$WORK/www/1m"
     head --bytes 32768 <(cat "$APUS_ROOT"/docs/*.md) >"$WORK/www/text"
     echo 'wrk.method = "PUT"; wrk.body = string.rep("apus", 16384)' >"$WORK/upload.lua"

@@ -57,6 +57,7 @@ CONF
         echo "    use_backend app if { path_beg /api/section-$route/ }"
     done
     if [[ -n $ACCESS_LOG ]]; then haproxy_log; fi
+    if [[ -n $CACHES ]]; then haproxy_cache; fi
 }
 
 haproxy_production() {

@@ -38,6 +38,7 @@ http {
     $log
     ${PRODUCTION:+limit_req_zone \$binary_remote_addr zone=clients:1m rate=1000000r/s; limit_req zone=clients burst=1000000 nodelay;}
     ${PRODUCTION:+proxy_next_upstream error http_502 http_503; proxy_next_upstream_tries 3;}
+    ${CACHES:+$(nginx_cache "$WORK/$2/cache")}
     ${COMPRESSES:+gzip on; gzip_types text/plain;}
     keepalive_requests 1000000000;
     client_body_temp_path $WORK/$2/body;

@@ -15,6 +15,7 @@ ROUTES=1      # the last one takes what no other matches
 ACCESS_LOG='' # not empty: a line of JSON for each request, with the same fields
 FOLDER=''     # not empty: a folder whose files the proxies serve themselves
 COMPRESSES='' # not empty: answers are compressed for clients that take it
+CACHES=''     # not empty: responses are cached; see bench_cache.sh
 PACKAGED=''   # not empty: Apus runs as the Debian package runs it
 PRODUCTION='' # not empty: limits, retries and a sticky cookie; see bench_production.sh
 SPLICES=''    # not empty: HAProxy splices TCP streams, as Apus does by default
@@ -156,6 +157,7 @@ listeners:
     $secure
     $compression
     $limit
+    ${CACHES:+cache: true}
     ${HTTP3:+http3: true}
     routes:
 YAML
