@@ -24,7 +24,7 @@ package enum CacheGroups {
     }
 
     /// Whether a response can have this tag.
-    static func isValid(_ tag: String) -> Bool {
+    package static func isValid(_ tag: String) -> Bool {
         tag.utf8.count <= maxLength && tag.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F }
     }
 

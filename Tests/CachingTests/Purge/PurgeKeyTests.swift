@@ -1,0 +1,40 @@
+import Caching
+import Testing
+
+@Suite struct PurgeKeyTests {
+    private func matches(_ key: PurgeKey, _ targets: [String], host: String = "shop.example") -> [String] {
+        targets.filter { PurgeKey.matching(host: host, target: $0, tags: ["news"]).contains(key) }
+    }
+
+    @Test func aURLMatchesEverySpelling() {
+        let same = ["/a/b", "/a/b?x=/c", "//a/%62", "/a;v=1/b", "/../a/./c/../b", "http://shop.example/a/b"]
+        let key = PurgeKey.url(host: "shop.example:443", target: "/a/b?y#z")
+        #expect(matches(key, same + ["/a", "/a/b/", "/a/B", "/a/b/c", "*", ""], host: "SHOP.example.:80") == same)
+        #expect(matches(key, same, host: "other.example") == [])
+        #expect(matches(.url(host: "[::1]", target: ""), ["/", "/?a", "/a"], host: "[0::1]:80") == ["/", "/?a"])
+    }
+
+    @Test func aPrefixMatchesWholeSegments() {
+        let below = ["/news", "/news/", "/news?a", "/news/1/2"]
+        #expect(matches(.prefix(host: "shop.example", target: "/news/"), below + ["/newsletter", "/"]) == below)
+        #expect(matches(.prefix(host: "shop.example", target: ""), below + ["/"]) == below + ["/"])
+    }
+
+    @Test func deepPathsHaveFewKeys() {
+        let deep = String(repeating: "/a", count: 500)
+        #expect(PurgeKey.matching(host: "a", target: deep, tags: []).count == 14)
+        #expect(matches(.prefix(host: "shop.example", target: deep), [deep + "/b", "/a/a"]) == [deep + "/b"])
+    }
+
+    @Test func onlyAnOperatorsTagCrossesHosts() {
+        let keys: [PurgeKey] = [
+            .tag("news"), .tag("news", host: "Shop.example:1"), .tag("news", host: ""), .tag("News"),
+        ]
+        #expect(keys.map { matches($0, ["/"]).count } == [1, 1, 0, 0])
+    }
+
+    @Test func keysAreTheSameInEveryRelease() {
+        #expect(PurgeKey.url(host: "h", target: "/a/b").rawValue == 0x58d6_10fa_8113_de58)
+        #expect(PurgeKey.tag("t", host: "h").rawValue == 0x2e80_ab4a_6e5e_0c7b)
+    }
+}
