@@ -60,6 +60,12 @@ import Testing
 
     // MARK: Invalid labels
 
+    @Test(arguments: [("1s", "{ttl: 1s}"), ("soon", "off")])
+    func anInvalidLabelTurnsTheCacheOff(ttl: String, cache: String) throws {
+        let sample = try sample(["apus.route.cache.ttl": ttl])
+        #expect(sample.fragments.map { $0.contains("cache: \(cache)") && $0.contains("pool: web") } == [true])
+    }
+
     @Test func onlyTheInvalidLabelIsDropped() throws {
         let sample = try sample(["apus.pool.health_check.interval": "5", "apus.route.timeouts.response": "1m"])
         #expect(sample.fragments == [part("match: {host: shop.test}, timeouts: {response: 1m}, pool: web")])

@@ -104,6 +104,10 @@ struct LabelDefinedRoute {
         for path in keyPaths {
             switch path.first {
             case "match": hasInvalidMatch = true
+            // The listener's cache may share more than the label was meant to allow.
+            case "cache":
+                let isLocal: Bool = isRedirect || labelSettings.settings["respond"] != nil
+                labelSettings.replaceValue(at: ["cache"], with: isLocal ? nil : "off")
             case let key?: if !Self.keysSafeToDropIfInvalid.contains(key) { failsClosed = true }
             case nil: failsClosed = true
             }
