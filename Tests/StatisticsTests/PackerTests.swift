@@ -105,6 +105,21 @@ struct PackerTests {
         #expect(backend.downSeconds == .max)
     }
 
+    @Test("cache statistics add up over the members that report them")
+    func cache() throws {
+        var (total, member) = (Sample.report(backends: 1), Sample.report(backends: 1))
+        var (cache, counts) = (CacheReport(), CacheRequestCounts())
+        (cache.bytes, cache.capacity, cache.entries, cache.evictions) = (1, 2, 3, 4)
+        for (index, result) in CacheResult.allCases.enumerated() { counts.record(result, count: index + 1) }
+        (member.cache, member.pools[0].cacheRequests) = (cache, counts)
+        let read = try #require(BinaryPacker.decode(NodeReport.self, in: BinaryPacker.encode(member)))
+        for report in [read, Sample.report(backends: 1), read] { total.add(report, fromMember: "b") }
+        (cache.bytes, cache.capacity, cache.entries, cache.evictions) = (2, 4, 6, 8)
+        #expect(total.cache == cache)
+        let expected = ["hit": 2, "stale": 4, "collapsed": 6, "revalidated": 8, "miss": 10, "bypass": 12]
+        #expect(total.pools[0].cacheRequests?.byResult == expected)
+    }
+
     @Test("a thousand backends take less than 80 KB")
     func size() throws {
         let bytes = BinaryPacker.encode(Sample.report(backends: 1_000))

@@ -31,6 +31,7 @@ enum NodeMetricCatalog {
             + MetricFamily.makeFamilies(self.tcpListenerMetrics, self.labeledTCPStats(listeners))
             + MetricFamily.makeFamilies(self.udpListenerMetrics, self.labeledUDPStats(listeners))
             + MetricFamily.makeFamilies(self.traceSpanMetrics, [([], report)])
+            + self.cacheFamilies(report.cache)
             + MetricFamily.makeFamilies(self.discoverySourceMetrics, self.labeledDiscoverySources(pools))
             + MetricFamily.makeFamilies(
                 self.acmeCertificateMetrics,
@@ -63,6 +64,22 @@ enum NodeMetricCatalog {
         .counter("apus_spans_exported_total", "Trace spans accepted by a collector.") { $0.exportedSpans },
         .counter("apus_spans_lost_total", "Spans that were not exported, by reason.", by: "reason") {
             $0.droppedSpansByReason
+        },
+    ]
+
+    private static func cacheFamilies(_ cache: CacheReport?) -> [MetricFamily] {
+        cache.map { MetricFamily.makeFamilies(self.cacheMetrics, [([], $0)]) } ?? []
+    }
+
+    private static let cacheMetrics: [MetricDefinition<CacheReport>] = [
+        .gauge("apus_cache_bytes", "Memory that the response cache uses.") { $0.bytes },
+        .gauge("apus_cache_entries", "Entries in the response cache.") { $0.entries },
+        .counter("apus_cache_evictions_total", "Cache entries removed to make room.") { $0.evictions },
+        .counter("apus_cache_purges_total", "Purged URLs, prefixes and tags, by source.", by: "source") {
+            $0.purgesBySource
+        },
+        .counter("apus_cache_resets_total", "Times the cache was emptied because a purge may have been missed.") {
+            $0.resets
         },
     ]
 
@@ -189,6 +206,9 @@ enum NodeMetricCatalog {
             "Responses that exceeded a limit of response_buffering.",
             by: "limit"
         ) { $0.responseBufferOverflows },
+        .counter("apus_cache_requests_total", "Requests on caching routes, by result.", by: "result") {
+            $0.cacheRequests?.byResult ?? [:]
+        },
         .gauge("apus_sticky_entries", "Keys remembered by sticky.table.") { $0.stickyEntryCount },
         .counter("apus_sticky_requests_total", "Requests, by sticky session result.", by: "result") {
             $0.requestsByStickyOutcome

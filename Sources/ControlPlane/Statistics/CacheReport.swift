@@ -1,7 +1,7 @@
 package import Base
 
 /// The state of a node's response cache, or the sum over a cluster.
-package struct CacheReport: Sendable, Equatable {
+package struct CacheReport: Sendable, Equatable, Codable {
     /// The memory in use, in bytes.
     package var bytes: Int = 0
     /// The effective `cache_memory`, in bytes.
@@ -16,6 +16,8 @@ package struct CacheReport: Sendable, Equatable {
     package var purgesBySource: [String: Int] = [:]
     /// How often the node emptied its cache because it may have missed a purge.
     package var resets: Int = 0
+
+    private enum CodingKeys: String, CodingKey { case bytes, capacity, entries, evictions }
 
     package init() {}
 
@@ -60,6 +62,8 @@ package struct CacheRequestCounts: Sendable, Equatable, Codable {
     private var revalidated: Int = 0
     private var miss: Int = 0
     private var bypass: Int = 0
+
+    private enum CodingKeys: String, CodingKey { case hit, stale, collapsed, revalidated, miss, bypass }
 
     package init() {}
 

@@ -20,6 +20,8 @@ struct ReleasedWordsTests {
         "apus_backend_degraded", "apus_zone_spilling", "apus_pool_active_backend", "apus_pool_active_disagreements",
         "apus_pool_quorum_lost", "apus_sticky_entries",
         "apus_backend_standby", "apus_response_buffer_bytes", "apus_response_buffer_overflows_total",
+        "apus_cache_requests_total", "apus_cache_bytes", "apus_cache_entries", "apus_cache_evictions_total",
+        "apus_cache_purges_total", "apus_cache_resets_total",
     ]
 
     @Test("every released interface still exists, and apus(1) lists every metric")

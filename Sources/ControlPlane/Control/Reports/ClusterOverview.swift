@@ -74,6 +74,7 @@ package struct ClusterOverview: Sendable, JSONFieldCodable, TrafficStatsDocument
         try json.optionalField("shows_clients", &mayRevealClientData)
         try json.optionalField("problems", &problems)
         try json.field("traffic", &report.traffic)
+        try json.optionalField("cache", &report.cache)
         try json.field("pools", &report.pools)
         try json.field("listeners", &report.listeners)
         try json.field("certificates", &report.certificates)

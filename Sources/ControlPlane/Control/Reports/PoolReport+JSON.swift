@@ -10,6 +10,7 @@ extension PoolReport: JSONFieldCodable {
         try json.field("algorithm", &algorithm)
         try json.optionalField("origin", &configurationSource)
         try json.optionalField("active", &active)
+        try json.optionalField("cache_requests", &cacheRequests)
         if json.includesTrafficStats {
             try json.field("waiting", &queuedRequestCount)
             try json.field("traffic", &traffic)

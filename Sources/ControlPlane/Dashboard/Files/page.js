@@ -53,6 +53,8 @@ const actions = {
   },
   show: (pool, backend) => dialog.open(pool, backend),
   drain: (pool, backend, isDrain) => dialog.open(pool, backend, isDrain),
+  countedNodes: () => overview.member ?? overview.members
+    .filter(({ name, state }) => (state === "alive" || state === "suspect") && !overview.silent.includes(name)).map(({ name }) => name).join(),
   areAllowed: true,
 };
 

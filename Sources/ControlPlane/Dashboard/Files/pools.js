@@ -5,6 +5,7 @@ import { count, duration, failureShare, keep, make, number, setText, span, state
 
 /** The most rows that a pool shows: with more of them a browser becomes slow, and people search by name. */
 const ROWS_MAX = 100;
+const HIT_RATE_WINDOW_MS = 60_000;
 
 const COLUMNS = [
   ["Name", "name"], ["State", "condition"], ["Weight", "number weight"], ["Requests/s", "number rate"], ["Failures", "number failures"],
@@ -54,6 +55,23 @@ function weight({ weight, effective_weight: effective = weight, configured_weigh
 /** Describes the chosen backend of a `single_active` pool. */
 function choice({ backend, reason, switching }) {
   return backend ? `${switching ? "switching to" : "active:"} ${backend} (reason: ${reason})` : "no active backend";
+}
+
+/** Returns a function that describes a pool's recent cache hit rate, given its cumulative counts and the nodes that they cover. */
+function hitRateMeter() {
+  let samples = [];
+  return (counts, nodes) => {
+    if (!counts) return "";
+    const hits = counts.hit + counts.stale + counts.collapsed;
+    const total = hits + counts.revalidated + counts.miss + counts.bypass;
+    const [last, time] = [samples.at(-1), performance.now()];
+    // Counts of other nodes, or from before a restart, are not comparable.
+    if (last && (last.nodes !== nodes || last.hits > hits || last.total - last.hits > total - hits)) samples = [];
+    samples = [...samples.filter((sample) => time - sample.time < HIT_RATE_WINDOW_MS), { time, nodes, hits, total }];
+    const recent = total - samples[0].total;
+    if (recent) return `${Math.round(100 * (hits - samples[0].hits) / recent)} % cache hits`;
+    return total ? `${Math.round(100 * hits / total)} % cache hits since startup` : "no cache requests yet";
+  };
 }
 
 function cells(tag, classes) {
@@ -113,6 +131,7 @@ function poolRows(actions) {
   const button = make("button.fold", { type: "button" });
   const name = make("span");
   const algorithm = make("span.quiet.place");
+  const [cache, hitRate] = [make("p.reason"), hitRateMeter()];
   button.append(name);
   const [up, down] = [make("span"), make("span.quiet")];
   const states = make("span.states", {}, up, down);
@@ -120,8 +139,8 @@ function poolRows(actions) {
   const course = chart("Requests per second", ["requests"], number);
   const charts = make("button.charts", { type: "button", onclick: () => actions.show(pool.name) }, course);
   const head = make("tr.pool", {},
-    make("th.name", { scope: "rowgroup" }, button, " ", algorithm), make("td.condition", {}, states), make("td.number.weight"), ...numbers,
-    make("td.course", {}, charts), make("td.act"));
+    make("th.name", { scope: "rowgroup" }, button, " ", algorithm, cache), make("td.condition", {}, states), make("td.number.weight"),
+    ...numbers, make("td.course", {}, charts), make("td.act"));
   const body = make("tbody", {}, head);
   const rest = make("tr.rest", { hidden: true }, make("td", { colSpan: COLUMNS.length }));
   let pool;
@@ -131,6 +150,8 @@ function poolRows(actions) {
     setText(name, pool.name);
     const waiting = pool.waiting ? count(pool.waiting, "request queued", "requests queued") : "";
     setText(algorithm, [pool.active ? choice(pool.active) : pool.algorithm.replaceAll("_", " "), pool.origin, waiting].filter(Boolean).join("; "));
+    setText(cache, hitRate(pool.cache_requests, actions.countedNodes()));
+    cache.hidden = !pool.cache_requests;
     button.setAttribute("aria-expanded", String(actions.isOpen(pool.name)));
     const all = Object.values(pool.states).reduce((sum, some) => sum + some, 0);
     const working = pool.states.up ?? 0;
@@ -167,7 +188,7 @@ function byTrouble(one, other) {
 
 /**
  * The whole table.
- * @param {{isOpen, toggle, show, drain, areAllowed: boolean}} actions
+ * @param {{isOpen, toggle, show, drain, countedNodes, areAllowed: boolean}} actions
  */
 export function poolTable(actions) {
   const heads = COLUMNS.map(([title, classes]) => make(["th", ...classes.split(" ")].join("."), { scope: "col" }, title));
