@@ -22,7 +22,9 @@ import Testing
     }
 
     @Test func eachNginxDirective() throws {
-        let lists = "if, server_name, index, try_files, error_page, limit_except, valid_referers, log_format, _types"
+        let lists =
+            "if, server_name, index, try_files, error_page, limit_except, valid_referers, log_format, _types, "
+            + "_cache_valid, _cache_bypass, _no_cache"
         for name in names(in: NginxDirectiveTable.rulesByDirective, except: lists) {
             let imported = try nginx("server { location / { proxy_pass http://10.0.0.1;\n\(name) 1 1 odd=1;\n} }")
             #expect(isReported(line: 2, in: imported), "\(name)")

@@ -70,13 +70,20 @@ package struct RouteMatchBuilder {
     /// Converts a condition expression to alternative route `match` sections: empty if it is never true, nil if it
     /// cannot be converted.
     package func routeMatches(for expression: ConditionExpression) -> [GeneratedRouteMatch]? {
+        routeMatches(for: expression, within: GeneratedRouteMatch())
+    }
+
+    /// Like ``routeMatches(for:)``, but each result also has the conditions of `base`.
+    package func routeMatches(for expression: ConditionExpression, within base: GeneratedRouteMatch)
+        -> [GeneratedRouteMatch]?
+    {
         guard let alternatives = expression.disjunctiveNormalForm() else { return nil }
         var all: [GeneratedRouteMatch] = []
         for conditions in alternatives {
             // Fail closed on an unsupported condition: a route that denies requests ignores it and so denies more,
             // while any other route skips this alternative.
             if !routeRejectsRequests, conditions.contains(nil) { continue }
-            var matches = [GeneratedRouteMatch()]
+            var matches = [base]
             for condition in conditions.compactMap({ $0 }) {
                 var next: [GeneratedRouteMatch] = []
                 for match in matches {

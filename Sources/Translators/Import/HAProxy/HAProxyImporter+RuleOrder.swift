@@ -75,6 +75,14 @@ extension HAProxyLine {
         return ([text] + acls.map { "{ " + $0.arguments.dropFirst().joined(separator: " ") }).joined(separator: " ")
     }
 
+    /// Whether this rule's condition reads a part of the request, including the path, that one of `rules` changes.
+    func dependsOnChanges(by rules: [HAProxyLine], in section: HAProxySection) -> Bool {
+        rules.compactMap(\.modifiedRequestAttribute).contains { part in
+            reads(part, in: section)
+                || [.path, .uri].contains(part) && textWithACLDefinitions(of: section).contains(#/\{ (path|url|base)/#)
+        }
+    }
+
     /// Whether this HAProxy rule reads the given part of the request, and so depends on earlier rules that change it.
     ///
     /// Path conditions and further path rewrites do not count, because the importer adjusts them for earlier rewrites.

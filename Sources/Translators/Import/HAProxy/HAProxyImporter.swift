@@ -20,6 +20,8 @@ final class HAProxyImporter {
     var userlistsByName: [String: HAProxyUserlist] = [:]
     /// The lines of each `http-errors` section, by its name.
     private(set) var errorGroupsByName: [String: [HAProxyLine]] = [:]
+    /// All sections with their defaults, before variables are inlined.
+    private(set) var writtenSections: [HAProxySection] = []
     /// The text of all HAProxy ACL conditions that test cookies.
     private(set) var textOfLinesTestingCookies = ""
     /// The Apus `maps` entries that are generated for HAProxy format strings and conditions.
@@ -47,6 +49,7 @@ final class HAProxyImporter {
         files.forEach(reportConditionalBlocks)
         reportApproximations(in: sections)
         sections = inheritingDefaults(sections)
+        writtenSections = sections
         for section in sections {
             for table in section.allLines(withKeyword: "stick-table") {
                 let rate = table.words.joined(separator: " ").firstMatch(of: #/(?:http_req|conn)_rate\(([^)]+)\)/#)
@@ -75,7 +78,7 @@ final class HAProxyImporter {
         }
         for section in sections where ["frontend", "listen"].contains(section.kind) { readFrontend(section) }
         for section in sections
-        where !["frontend", "listen", "backend", "defaults", "global", "userlist", "http-errors", ""].contains(
+        where !["frontend", "listen", "backend", "defaults", "global", "userlist", "http-errors", "cache", ""].contains(
             section.kind
         ) {
             if section.kind == "resolvers" {
@@ -226,6 +229,7 @@ final class HAProxyImporter {
 
     /// Reads logs and other settings for the whole node.
     private func readGlobalSettings(_ sections: [HAProxySection]) {
+        readCacheMemory()
         if let limit = globalSection.lastLine(withKeyword: "maxconn"),
             let count = limit.arguments.first.flatMap(Int.init)
         {

@@ -103,7 +103,7 @@ struct HAProxyRuleTranslator {
             line.receipt.consume()
         }
         changes = enforcingConditionalRuleLimit(on: changes)
-        let following = rewritten.map { laterSteps.map($0.undoingRewrite) } ?? laterSteps
+        let following = addingCache(to: rewritten.map { laterSteps.map($0.undoingRewrite) } ?? laterSteps)
         return (steps + following).enumerated().map { index, step in
             Self.applyingModifications(
                 to: step,

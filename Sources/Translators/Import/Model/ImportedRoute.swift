@@ -15,6 +15,8 @@ struct ImportedRoute: Equatable {
     var pathCaptures = RewritePathRegexAndPrefix()
     /// The error statuses for which an HAProxy backend has defined the response, overriding the frontend.
     var customErrorStatuses: Set<Int> = []
+    /// The cache that ``RoutingTreeFlattener`` adds to the settings.
+    var cache: ImportedCache?
 
     /// A directive and its source position.
     struct SourceDirective: Equatable {

@@ -75,6 +75,11 @@ struct InvalidSettingRemover {
             }
             return removeSetting(atKeyPath: rest, from: &config.pools[index].settings)
         }
+        for listener in config.listeners.indices where error.keyPath.hasPrefix("maps") {
+            for route in config.listeners[listener].routes.indices {
+                config.listeners[listener].routes[route].dropCache(after: error, diagnostics: diagnostics)
+            }
+        }
         config.comments.append(reportAndMakeComment(for: error))
         removeSetting(atKeyPath: error.keyPath, from: &config.settings)
     }
@@ -98,6 +103,7 @@ struct InvalidSettingRemover {
             return removeSetting(causing: error, key: key, ofRouteAt: index, from: &listener.routes)
         }
         var route = listener.routes[index]
+        if key.hasPrefix("request_headers") { route.dropCache(after: error, diagnostics: diagnostics) }
         let losesAction: Bool = ["pool", "redirect", "respond", "files"].contains(where: key.hasPrefix)
         let breaks: Bool = losesAction || (Self.authSettingNames + ["rewrite.path"]).contains(where: key.hasPrefix)
         let comment =

@@ -152,12 +152,13 @@ struct RoutingTreeFlattener {
             negatesWithRegex: allowsNegation
         )
         guard let matches = matcher.routeMatches(for: when.simplified(for: listenerInfo)) else { return nil }
-        return matches.enumerated().map { index, match in
+        return matches.enumerated().flatMap { index, match -> [ImportedRoute] in
             var one = route
             one.match = match
             if listenerProtocol == .http { one.preserveRegexCaptures() } else { one.settings = Settings() }
             if index > 0 { one.comments = [] }
-            return one
+            guard listenerProtocol == .http, let cache = one.cache else { return [one] }
+            return cache.routes(replacing: one, on: listenerInfo, diagnostics: diagnostics)
         }
     }
 

@@ -17,6 +17,8 @@ struct NginxCurrentPath {
         self.template = String(template.prefix { $0 != "?" })
     }
 
+    var isRewritten: Bool { rewrite != nil }
+
     /// The text before the first variable.
     var literalPrefix: String { String(template.prefix { $0 != "$" }) }
 

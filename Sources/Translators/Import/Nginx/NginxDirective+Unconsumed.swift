@@ -27,7 +27,7 @@ extension NginxDirective {
         "auth_basic_", "auth_jwt_", "auth_request_", "limit_req_", "limit_conn_", "gzip_", "ssl", "proxy_ssl_",
         "grpc_ssl_",
         "root", "alias", "index", "autoindex", "types", "default_type", "etag", "zstd_static", "charset_", "http2",
-        "ntlm",
+        "ntlm", "proxy_cache_", "proxy_no_cache",
     ]
 
     fileprivate var unreadArguments: [String] {

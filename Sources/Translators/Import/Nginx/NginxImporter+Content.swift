@@ -181,6 +181,7 @@ extension NginxImporter {
             var route = ImportedRoute.proxying(toPool: pool)
             route.origin = directive.origin
             route.settings = proxyRouteSettings(in: scope, target: target, pool: pool)
+            if !target.isGRPC { addCache(to: &route, in: scope) }
             if case .path(let expression)? = scope.captureGroups { route.pathCaptures.captureRegex = expression }
             if let path = target.path, !path.isEmpty {
                 let isVerbatim = directive.firstArgument.replacing(#/\$\{?[A-Z_]+\}?/#, with: "").contains("$")
@@ -222,6 +223,7 @@ extension NginxImporter {
         }
         settings["rewrite.host"] = nil
         (route.settings, route.origin) = (settings, directive.origin)
+        if directive.name == "proxy_pass" { addCache(to: &route, in: scope) }
         return .route(.constant(true), route)
     }
 

@@ -159,7 +159,8 @@ extension NginxImporter {
         for header in scope.allDirectives("add_header")
         where header.arguments.count >= 2 && !header.arguments[1].isEmpty {
             guard let value = NginxVariableTranslator(scope: scope).translateVariables(in: header.arguments[1]) else {
-                diagnostics.add(.notImported, header.text, at: header.position, "unsupported variable")
+                let hint: String = header.text.contains("upstream_cache_status") ? ": read Cache-Status instead" : ""
+                diagnostics.add(.notImported, header.text, at: header.position, "unsupported variable" + hint)
                 continue
             }
             let line = value.split(whereSeparator: \.isNewline).map { $0.trimmingPrefix(while: \.isWhitespace) }.joined(

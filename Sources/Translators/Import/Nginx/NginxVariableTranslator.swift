@@ -24,7 +24,7 @@ struct NginxVariableTranslator {
         "upstream_response_time": "answered_s", "upstream_connect_time": "sent_s",
         "upstream_header_time": "answered_s", "ssl_protocol": "tls_version",
         "http_user_agent": "user_agent", "http_referer": "referer", "upstream_status": "status",
-        "remote_user": "user",
+        "remote_user": "user", "upstream_cache_status": "cache",
     ]
     /// The nginx variables without an Apus equivalent that are written as `-` in an imported access log format.
     static let alwaysEmptyVariables: Set = ["connection", "connection_requests", "msec", "pipe", "gzip_ratio"]

@@ -46,6 +46,9 @@ struct ArgumentSyntax {
         "proxy_redirect, proxy_cookie_path, proxy_cookie_domain, proxy_bind, grpc_bind, limit_conn, expires": "2",
         "large_client_header_buffers, error_log, auth_jwt_key_file": "2",
         "if, server_name, index, try_files, error_page, limit_except, valid_referers, log_format": "*",
+        "proxy_cache_valid, proxy_cache_bypass, proxy_no_cache": "*", "proxy_cache_methods": "0 GET HEAD POST",
+        "proxy_cache_use_stale": "0 off error timeout invalid_header updating "
+            + "http_403 http_404 http_429 http_500 http_502 http_503 http_504",
         "gzip_types, charset_types": "*", "dav_methods, image_filter": "0 off",
         "listen": "1 ssl default_server default proxy_protocol udp ipv6only= http2 quic reuseport deferred bind "
             + "backlog= fastopen= rcvbuf= sndbuf= so_keepalive=",
@@ -75,7 +78,7 @@ struct ArgumentSyntax {
         "block, http-* allow, http-* reject, http-* silent-drop, http-* del-query": "0 \(condition)",
         "use_backend, use-server, reqadd, rspadd, reqdel, reqidel, rspdel, rspidel": "1 \(condition)",
         "http-* set-path, http-* set-pathq, http-* set-uri, http-* set-query, http-* set-status": "1 \(condition)",
-        "http-* set-var, http-* set-src, http-* use-service": "1 \(condition)",
+        "http-* set-var, http-* set-src, http-* use-service, http-* cache-use, http-* cache-store": "1 \(condition)",
         "reqrep, reqirep, http-* replace-path, http-* replace-pathq, http-* replace-uri": "2 \(condition)",
         "http-* del-header": "1 -m:1 \(condition)", "http-* auth": "0 realm:1 \(condition)",
         "http-* track-sc0, http-* track-sc1, http-* track-sc2, stick on, stick match, stick store-request": "1 table:1",

@@ -220,7 +220,7 @@ enum EnvoyFieldTable {
         "wasm": .denied("scripting is not supported"), "golang": .denied("scripting is not supported"),
         "ratelimit": .notImported("rate limit services are not supported: set rate_limit"),
         "fault": .notImported("fault injection is not supported"),
-        "cache": .notImported("Apus has no cache: put a caching proxy behind Apus"),
+        "cache": .notImported("the cache stays off: set 'cache: true' on the listener or its routes"),
         "tap": .notImported("to copy requests, set 'mirror' for the routes"),
         "grpc_stats": .unneeded("Apus metrics already include gRPC calls"),
         "grpc_http1_bridge": .notImported("clients must use gRPC over HTTP/2"),

@@ -5,7 +5,6 @@ extension HAProxyKeywordTable {
     private static let bodyFilterAdvice = "Apus forwards bodies unchanged"
     private static let tcpCheckAdvice = "this health check only opens a connection"
     private static let responseRulesAdvice = "to modify responses, set response_rules for the routes"
-    private static let cacheAdvice = "Apus has no cache: put nginx, Varnish or another cache behind Apus"
     private static let dynamicDestinationAdvice = "list the backends in a pool; their names are re-resolved"
 
     private static let keepAliveAdvice = "Apus keeps connections alive between requests"
@@ -60,8 +59,8 @@ extension HAProxyKeywordTable {
                 ? .denied("SPOE is not supported: set forward_auth, or handle this in the backend")
                 : words.first == "trace"
                     ? .unneeded("this filter only writes log output")
-                    : words.first == "compression"
-                        ? .unneeded("Apus needs no filter for compression")
+                    : ["compression", "cache"].contains(words.first)
+                        ? .unneeded("Apus needs no filter for compression or caching")
                         : .notImported(ImportDiagnostic.unknownAdvice)
         },
         HAProxyConditionalBlocks.keyword: .denied(
@@ -88,7 +87,6 @@ extension HAProxyKeywordTable {
         "ignore-persist": .notImported("add a pool without 'sticky' for these routes"),
         "use-fcgi-app": .broken("only HTTP backends are supported"),
         "http-request set-method": .notImported("Apus forwards the request method unchanged"),
-        "http-request cache-use": .notImported(cacheAdvice), "http-response cache-store": .notImported(cacheAdvice),
         "http-request set-dst": .broken(dynamicDestinationAdvice),
         "http-request set-dst-port": .notImported(dynamicDestinationAdvice),
         "http-request do-resolve": .notImported(dynamicDestinationAdvice),

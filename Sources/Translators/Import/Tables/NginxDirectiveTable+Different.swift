@@ -1,7 +1,7 @@
 // nginx directives that are not imported, or that behave differently.
 
 extension NginxDirectiveTable {
-    private static let cacheAdvice = "Apus has no cache: put nginx, Varnish or another cache behind Apus"
+    private static let cacheAdvice = "Apus caches only whole responses, in memory: keep a disk cache behind Apus"
     private static let bodyFilterAdvice = "Apus forwards bodies unchanged"
     private static let metricsAdvice = "Apus reports metrics by listener, route and pool at /metrics"
     private static let bandwidthAdvice = "bandwidth limiting is not supported"
@@ -183,8 +183,9 @@ extension NginxDirectiveTable {
         ("auth_jwt_", .handled), ("secure_link_", .handled), ("modsecurity_", .handled),
         ("access_by_lua", scriptRule), ("js_access", scriptRule), ("js_preread", scriptRule), ("js_filter", scriptRule),
         ("js_header_filter", scriptRule), ("js_body_filter", scriptRule), ("perl_access", scriptRule),
-        ("proxy_cache", ruleUnlessDirectiveIsOff(.notImported(cacheAdvice))),
-        ("proxy_no_cache", .notImported(cacheAdvice)),
+        ("proxy_cache_path", .changed("Apus caches bodies of up to 16 MiB, in memory: size it with node.cache_memory")),
+        ("proxy_cache_purge", .notImported("run apus purge, or send Cache-Group-Invalidation from the backend")),
+        ("proxy_cache_", .unneeded("request collapsing, revalidation and admission are built into the cache")),
         ("proxy_store", ruleUnlessDirectiveIsOff(.notImported(cacheAdvice))),
         ("fastcgi_", .unneeded(nonHTTPBackendAdvice)), ("uwsgi_", .unneeded(nonHTTPBackendAdvice)),
         ("scgi_", .unneeded(nonHTTPBackendAdvice)),

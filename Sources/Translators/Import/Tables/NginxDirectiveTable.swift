@@ -58,6 +58,9 @@ enum NginxDirectiveTable {
         "add_header", "proxy_hide_header", "grpc_hide_header", "proxy_pass_header", "expires", "charset", "error_page",
         "proxy_intercept_errors", "grpc_intercept_errors", "gzip", "gzip_types", "gzip_min_length", "gzip_comp_level",
         "proxy_redirect", "proxy_cookie_path", "proxy_cookie_domain",
+        // The response cache.
+        "proxy_cache", "proxy_cache_valid", "proxy_cache_key", "proxy_cache_bypass", "proxy_no_cache",
+        "proxy_cache_use_stale", "proxy_cache_background_update", "proxy_cache_methods",
         // Client authentication and access control.
         "auth_basic", "auth_basic_user_file", "auth_request", "auth_request_set", "auth_jwt", "auth_jwt_key_file",
         "auth_jwt_key_request", "auth_jwt_leeway", "valid_referers", "limit_req",

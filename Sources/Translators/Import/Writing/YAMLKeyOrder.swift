@@ -16,7 +16,7 @@ enum YAMLKeyOrder {
         // Keys of a route.
         "match", "basic_auth", "forward_auth", "jwt", "cors", "rate_limit", "client_limit", "rewrite", "rewrite_back",
         "request_headers", "response_headers", "response_rules",
-        "error_pages", "intercept_errors", "compression", "mirror", "retries", "timeouts", "access_log",
+        "error_pages", "intercept_errors", "compression", "cache", "mirror", "retries", "timeouts", "access_log",
         "queue", "keepalive", "request_buffering", "response_buffering", "abort_on_close", "on_down", "drain_deadline",
         "files", "pool", "pools", "split_key", "redirect", "respond", "routes",
         // Keys under `timeouts`.

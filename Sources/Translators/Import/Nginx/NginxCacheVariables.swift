@@ -1,0 +1,133 @@
+import ApusConfiguration
+
+/// Translates the variables in nginx's cache keys and bypass conditions.
+struct NginxCacheVariables {
+    let scope: NginxScope
+
+    /// The variables that Apus's own cache key already distinguishes.
+    private static let keyedVariables: Set<String> = [
+        "scheme", "https", "host", "http_host", "server_name", "server_port", "proxy_host", "proxy_port",
+        "request_method", "request_uri", "uri", "document_uri", "is_args", "args", "query_string",
+    ]
+    /// The template variables that Apus omits from its cache key.
+    private static let unkeyedTemplates: [String] = ["${client_ip}", "${client_port}", "${request_id}"]
+
+    /// The condition that an argument of `proxy_cache_bypass` is neither empty nor `0`.
+    func isSet(_ text: String, at position: FilePosition) -> ConditionExpression {
+        condition(on: text) { value in
+            let variables: [(name: String, range: Range<String.Index>)] = NginxBuiltinVariables.variables(in: value)
+            if variables.isEmpty { return .constant(!["", "0"].contains(value)) }
+            guard variables.map({ value[$0.range] }).joined() == value else { return .constant(true) }
+            return .any(
+                variables.map { name, _ in
+                    let words: [String] = variables.count == 1 ? ["($\(name))"] : ["($\(name)", "!=", ")"]
+                    let test: NginxDirective = NginxDirective(name: "if", arguments: words, position: position)
+                    return NginxConditionTranslator.translateIfCondition(test, in: scope)
+                }
+            )
+        }
+    }
+
+    /// The condition that the value of a string satisfies a predicate.
+    func condition(on text: String, _ predicate: (String) -> ConditionExpression) -> ConditionExpression {
+        guard !hasUncertainVariable(text) else { return .unknown(text) }
+        let values: [NginxScope.ConditionalValue] = scope.possibleExpansions(of: text)
+        return NginxBuiltinVariables.conditionOnVariable(possibleValues: values, predicate).replacingTests { test, _ in
+            switch test.subject {
+            // Routes and maps see the URI from before the rewrite.
+            case .path where scope.currentPath.isRewritten, .query where scope.currentPath.isRewritten,
+                .map where scope.currentPath.isRewritten:
+                return .unknown(text)
+            case .header, .cookie, .query:
+                let subject: RequestCondition.Subject = mapName(reading: test.subject).map { .map($0) } ?? test.subject
+                // In nginx, a missing value equals an empty one.
+                let matchesMissing: Bool = test.patterns.contains { $0 != .anything && $0.matches("") == true }
+                return .any(
+                    [.condition(subject, test.patterns)]
+                        + (matchesMissing ? [.not(.condition(subject, [.anything]))] : [])
+                )
+            default: return nil
+            }
+        }
+    }
+
+    /// Templates for the parts of a `proxy_cache_key` that Apus's key lacks, or nil if one has no equivalent.
+    func templates(forKey key: String) -> [String]? {
+        guard !hasUncertainVariable(key) else { return nil }
+        var templates: [String?] = []
+        for value in scope.possibleExpansions(of: key, keepsMapVariables: true) {
+            guard !value.when.hasUnknownCondition else { return nil }
+            _ = value.when.replacingTests { test, _ in
+                templates.append(template(forResultOf: test))
+                return nil
+            }
+            templates += NginxBuiltinVariables.variables(in: value.text).map { template(forVariable: $0.name) }
+        }
+        var distinct: [String] = []
+        for template in templates {
+            guard let template, !Self.unkeyedTemplates.contains(template) else { return nil }
+            if !template.isEmpty, !distinct.contains(template) { distinct.append(template) }
+        }
+        return distinct
+    }
+
+    /// Empty if Apus's key covers the variable.
+    private func template(forVariable name: String) -> String? {
+        if Self.keyedVariables.contains(name) || name.hasPrefix("arg_") { return "" }
+        if let map = NginxBuiltinVariables.conditionSubject(forVariable: name).flatMap(mapName),
+            scope.mapName(of: name) == nil
+        {
+            return "${map:\(map)}"
+        }
+        return NginxVariableTranslator(scope: scope).translateVariables(in: "$\(name)")
+    }
+
+    /// Empty if Apus's key covers the tested value.
+    private func template(forResultOf test: RequestCondition) -> String? {
+        let key: String?
+        switch test.subject {
+        case .host, .path, .query, .method: return ""
+        case .client, .serverName, .clientHello: return nil
+        case .header(let name): key = "${header:\(name)}"
+        case .cookie: key = mapName(reading: test.subject).map { "${map:\($0)}" }
+        case .map(let name): key = "${map:\(name)}"
+        }
+        return key.map { "${map:\(scope.generatedMaps.registerTest(test, on: $0, preferredName: "cache-variant"))}" }
+    }
+
+    /// A map that reads a cookie or query parameter as nginx does, ignoring the case of its name.
+    private func mapName(reading subject: RequestCondition.Subject) -> String? {
+        let (key, regex, mapName): (String, String, String)
+        switch subject {
+        case .cookie(let name):
+            (key, regex, mapName) = ("${header:cookie}", "(?i)(?:^|[;,] *)\(name) *= *([^;]*)", "cookie-\(name)")
+        case .query(let name): (key, regex, mapName) = ("${query}", "(?i)(?:^|&)\(name)=([^&]*)", "arg-\(name)")
+        default: return nil
+        }
+        return scope.generatedMaps.registerMap(key: key, matching: regex, value: "${1}", preferredName: mapName)
+    }
+
+    /// Whether a string has a user-defined variable whose final value the scope may not know.
+    private func hasUncertainVariable(_ text: String) -> Bool {
+        let names: [String] = NginxBuiltinVariables.variables(in: text).map(\.name)
+        func isAssigned(by directive: String) -> Bool {
+            scope.occurrences(directive).contains { names.contains(String($0.firstArgument.dropFirst())) }
+        }
+        if isAssigned(by: "auth_request_set") { return true }
+        guard names.contains(where: { scope.possibleValuesByVariable[$0] != nil }) else { return false }
+        if scope.directiveNames.contains(where: {
+            $0.contains("_by_lua") || $0.hasPrefix("js_") || $0 == "auth_request_set"
+        }) {
+            return true
+        }
+        // The scope of a rewrite's target lacks the assignments before the rewrite.
+        if scope.currentPath.isRewritten, scope.currentPath.selectsLocation, isAssigned(by: "set") { return true }
+        // The scope of an `if` block lacks the assignments after it, and a `break` inside one skips them.
+        let later: ArraySlice<NginxDirective> = (scope.enclosingLocations.last?.block ?? []).drop { directive in
+            directive.name != "if"
+                || directive.block != scope.enclosingBlocks.last
+                    && !directive.descendants.contains { $0.name == "break" }
+        }.dropFirst()
+        return (Array(later) + later.flatMap(\.descendants)).contains { $0.name == "set" }
+    }
+}
