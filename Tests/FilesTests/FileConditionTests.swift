@@ -1,3 +1,4 @@
+import HTTPWire
 import Testing
 
 @testable import Files
@@ -7,9 +8,9 @@ struct FileConditionTests {
     /// A file last modified on Sun, 06 Nov 1994 08:49:37 GMT.
     private let file = StaticFileMetadata(size: 10, modificationTime: 784_111_777)
 
-    private func verdict(_ headers: KeyValuePairs<String, String>) -> FilePreconditions.Outcome? {
+    private func verdict(_ headers: KeyValuePairs<String, String>) -> Preconditions.Outcome? {
         let headers = Dictionary(uniqueKeysWithValues: headers.map { ($0.key, $0.value) })
-        return FilePreconditions { Array((headers["\($0)"] ?? "").utf8) }?.evaluate(on: file)
+        return Preconditions { Array((headers["\($0)"] ?? "").utf8) }?.evaluate(on: file)
     }
 
     @Test("the ETag matches nginx's, which browsers may have cached")
@@ -20,7 +21,7 @@ struct FileConditionTests {
     @Test(
         "ranges",
         arguments: [
-            ("bytes=0-3", FilePreconditions.Outcome.partial(0..<4)), ("bytes=4-", .partial(4..<10)),
+            ("bytes=0-3", Preconditions.Outcome.partial(0..<4)), ("bytes=4-", .partial(4..<10)),
             ("bytes=-3", .partial(7..<10)),
             ("bytes=8-99999999999999999999", .partial(8..<10)), ("bytes=-99", .partial(0..<10)),
             ("BYTES=1-1", .partial(1..<2)),
@@ -31,7 +32,7 @@ struct FileConditionTests {
             ("bytes= 1-2, ", .partial(1..<3)), ("lines=1-2", .whole), ("bytes=+1-2", .whole),
         ]
     )
-    func ranges(range: String, verdict: FilePreconditions.Outcome) {
+    func ranges(range: String, verdict: Preconditions.Outcome) {
         #expect(self.verdict(["range": range]) == verdict)
     }
 

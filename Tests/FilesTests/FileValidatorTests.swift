@@ -1,4 +1,5 @@
 import Glibc
+import HTTPWire
 import Testing
 
 @testable import ApusConfiguration
@@ -28,7 +29,7 @@ import Testing
 
     @Test func lastModifiedIsNeverInTheFuture() throws {
         let header = try #require(site(["a": "a"], modified: time(nil) + 90_000 | 1).header("Last-Modified", of: "/a"))
-        #expect(try #require(HTTPDate.parseUnixSeconds(Array(header.utf8))) <= time(nil) + 1)
+        #expect(try #require(HTTPDate.parse(header.utf8)) <= time(nil) + 1)
     }
 
     @Test func precompressedVariantsHaveDistinctETags() {

@@ -28,7 +28,7 @@ struct FileResponseHead {
         self.variesByAcceptEncoding = variesByAcceptEncoding
     }
 
-    static func status(of outcome: FilePreconditions.Outcome) -> Int {
+    static func status(of outcome: Preconditions.Outcome) -> Int {
         switch outcome {
         case .whole: 200
         case .partial: 206
@@ -39,7 +39,7 @@ struct FileResponseHead {
     }
 
     /// The status line and headers, without the final empty line.
-    func serialized(for outcome: FilePreconditions.Outcome) -> [UInt8] {
+    func serialized(for outcome: Preconditions.Outcome) -> [UInt8] {
         let status = Self.status(of: outcome)
         var head: [UInt8] = []
         head.reserveCapacity(320)

@@ -39,6 +39,12 @@ struct StaticFileMetadata {
     }
 }
 
+extension Preconditions {
+    func evaluate(on file: StaticFileMetadata) -> Outcome {
+        self.evaluate(etag: file.etag, modificationTime: file.modificationTime, size: file.size)
+    }
+}
+
 extension ContentCoding {
     /// The suffix of a precompressed file's name.
     var fileSuffix: String { self == .gzip ? ".gz" : ".zst" }

@@ -280,10 +280,9 @@ import Testing
 }
 
 @Suite struct TimestampTests {
-    @Test func rfc_3339_and_http_dates_are_parsed() {
+    @Test func rfc_3339_dates_are_parsed() {
         #expect(TimestampParser.parseRFC3339("2026-12-22T19:43:03Z") == 1_797_968_583)
         #expect(TimestampParser.parseRFC3339("2026-12-22T21:43:03.25+02:00") == 1_797_968_583)
-        #expect(TimestampParser.parseHTTPDate("Tue, 22 Dec 2026 19:43:03 GMT") == 1_797_968_583)
     }
 
     @Test(arguments: [
@@ -291,7 +290,6 @@ import Testing
     ])
     func invalid_dates_are_rejected(text: String) {
         #expect(TimestampParser.parseRFC3339(text) == nil)
-        #expect(TimestampParser.parseHTTPDate(text) == nil)
     }
 
     @Test func a_renewal_window_is_parsed() {

@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Base
 import HTTPClient
+import HTTPWire
 import NIOCore
 
 /// Sends the requests of ``ACMEOrderStateMachine`` to an ACME server over HTTPS.
@@ -38,7 +39,7 @@ struct ACMEClient: Sendable {
                 isRetryable: true
             )
         )
-        let time = response["date"].flatMap { TimestampParser.parseHTTPDate($0) }
+        let time = response["date"].flatMap { HTTPDate.parse($0.utf8) }
         return (
             ACMEOrderStateMachine.Response(
                 status: response.status,
@@ -76,7 +77,7 @@ struct ACMEClient: Sendable {
     /// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110 section 10.2.3).
     private static func parseRetryAfter(_ text: String, now: Int?) -> Duration? {
         if let seconds = Int(text), (0...10_000_000).contains(seconds) { return .seconds(seconds) }
-        guard let moment = TimestampParser.parseHTTPDate(text), let now else { return nil }
+        guard let moment = HTTPDate.parse(text.utf8), let now else { return nil }
         return .seconds(max(0, moment - now))
     }
 

@@ -1,0 +1,112 @@
+/// A request's preconditions (RFC 9110 section 13) and byte range (section 14).
+package struct Preconditions: Sendable {
+    private let ifMatch: [UInt8]
+    package let ifNoneMatch: [UInt8]
+    private let ifModifiedSince: [UInt8]
+    private let ifUnmodifiedSince: [UInt8]
+    private let range: [UInt8]
+    private let ifRange: [UInt8]
+
+    package init?(isHeadRequest: Bool = false, _ header: (StaticString) -> [UInt8]) {
+        self.ifMatch = header("if-match")
+        self.ifNoneMatch = header("if-none-match")
+        self.ifModifiedSince = header("if-modified-since")
+        self.ifUnmodifiedSince = header("if-unmodified-since")
+        // Only GET has range semantics (RFC 9110 section 14.2).
+        self.range = isHeadRequest ? [] : header("range")
+        self.ifRange = self.range.isEmpty ? [] : header("if-range")
+        let all = [self.ifMatch, self.ifNoneMatch, self.ifModifiedSince, self.ifUnmodifiedSince, self.range]
+        if all.allSatisfy(\.isEmpty) { return nil }
+    }
+
+    package enum Outcome: Equatable, Sendable {
+        case whole
+        case partial(Range<Int>)
+        /// The client's cached copy is current, so the response is 304.
+        case notModified
+        /// If-Match or If-Unmodified-Since does not hold.
+        case preconditionFailed
+        /// The requested range lies outside the body.
+        case rangeNotSatisfiable
+    }
+
+    /// Evaluates the preconditions in the order of RFC 9110 section 13.2.2.
+    package func evaluate(etag: [UInt8], modificationTime: Int?, size: Int) -> Outcome {
+        if !self.ifMatch.isEmpty {
+            guard Self.containsETag(self.ifMatch, etag, allowsWeak: false) else { return .preconditionFailed }
+        } else if let date = HTTPDate.parse(self.ifUnmodifiedSince), let time = modificationTime,
+            time > date
+        {
+            return .preconditionFailed
+        }
+        if !self.ifNoneMatch.isEmpty {
+            if Self.containsETag(self.ifNoneMatch, etag, allowsWeak: true) { return .notModified }
+        } else if let date = HTTPDate.parse(self.ifModifiedSince), let time = modificationTime,
+            time <= date
+        {
+            return .notModified
+        }
+        return self.shouldHonorRange(etag, modificationTime) ? Self.parseRange(self.range, size: size) : .whole
+    }
+
+    /// Whether Range is present and If-Range, if any, matches the response.
+    private func shouldHonorRange(_ etag: [UInt8], _ modificationTime: Int?) -> Bool {
+        guard !self.range.isEmpty else { return false }
+        guard !self.ifRange.isEmpty else { return true }
+        if self.ifRange == etag { return !etag.starts(with: "W/".utf8) }
+        return modificationTime != nil && HTTPDate.parse(self.ifRange) == modificationTime
+    }
+
+    /// Whether a list of ETags matches `etag`.
+    private static func containsETag(_ list: [UInt8], _ etag: [UInt8], allowsWeak: Bool) -> Bool {
+        if list.elementsEqual("*".utf8) { return true }
+        let isWeak: Bool = etag.starts(with: "W/".utf8)
+        guard !etag.isEmpty, allowsWeak || !isWeak else { return false }
+        return list.split(separator: UInt8(ascii: ",")).contains { member in
+            var member = member.drop(while: self.isSpace)
+            while member.last.map(self.isSpace) == true { member.removeLast() }
+            if allowsWeak, member.starts(with: "W/".utf8) { member = member.dropFirst(2) }
+            return member.elementsEqual(etag.dropFirst(isWeak ? 2 : 0))
+        }
+    }
+
+    private static func isSpace(_ byte: UInt8) -> Bool { byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") }
+
+    /// Parses Range.
+    ///
+    /// Invalid and multipart ranges select the whole body, as the RFC allows.
+    private static func parseRange(_ range: [UInt8], size: Int) -> Outcome {
+        let text = String(decoding: range, as: UTF8.self).lowercased()
+        guard text.hasPrefix("bytes=") else { return .whole }
+        // A list may contain whitespace and empty elements (RFC 9110 section 5.6.1.2).
+        let ranges = text.dropFirst("bytes=".count).split { $0 == "," || $0 == " " || $0 == "\t" }
+        guard ranges.count == 1 else { return .whole }
+        let ends = ranges[0].split(separator: "-", omittingEmptySubsequences: false)
+        guard ends.count == 2, ends.contains(where: { !$0.isEmpty }) else { return .whole }
+        let numbers = ends.map { end -> Int? in
+            guard end.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }) else { return nil }
+            return end.isEmpty ? nil : Int(end) ?? .max
+        }
+        guard zip(ends, numbers).allSatisfy({ $0.isEmpty || $1 != nil }) else { return .whole }
+        switch (numbers[0], numbers[1]) {
+        case (let first?, let last):
+            guard last.map({ $0 >= first }) ?? true else { return .whole }
+            guard first < size else { return .rangeNotSatisfiable }
+            return .partial(first..<min(size, (last ?? size - 1).addingSaturating(1)))
+        case (nil, let count?):
+            guard count > 0 else { return .rangeNotSatisfiable }
+            // A suffix range of an empty body is satisfiable, but Content-Range cannot express it (RFC 9110 section
+            // 14.1.2).
+            guard size > 0 else { return .whole }
+            return .partial(max(0, size - count)..<size)
+        case (nil, nil): return .whole
+        }
+    }
+}
+
+extension Int {
+    fileprivate func addingSaturating(_ other: Int) -> Int {
+        let (sum, isTooLarge) = self.addingReportingOverflow(other)
+        return isTooLarge ? .max : sum
+    }
+}
