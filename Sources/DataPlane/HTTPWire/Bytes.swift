@@ -86,5 +86,5 @@ package enum ASCII {
 
     /// Lowercases an ASCII letter and leaves other bytes unchanged.
     @inline(__always)
-    static func lowercased(_ byte: UInt8) -> UInt8 { byte &- 0x41 < 26 ? byte | 0x20 : byte }
+    package static func lowercased(_ byte: UInt8) -> UInt8 { byte &- 0x41 < 26 ? byte | 0x20 : byte }
 }

@@ -92,3 +92,8 @@ package struct PurgeKey: Hashable, Sendable {
         return segments
     }
 }
+
+extension PurgeKey {
+    /// Creates a key for a purge that stays on this node.
+    package init(localHash: Int) { self.init(rawValue: max(1, UInt64(truncatingIfNeeded: localHash))) }
+}

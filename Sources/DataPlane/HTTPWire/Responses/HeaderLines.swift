@@ -7,6 +7,12 @@ package struct HeaderLines: Sequence, IteratorProtocol {
         /// The header value, without surrounding whitespace.
         package let value: UnsafeRawBufferPointer
 
+        package var knownHeader: KnownHeader {
+            self.name.baseAddress.map {
+                .lookUpName(in: $0, at: 0, length: self.name.count, bufferEnd: self.name.count)
+            } ?? .other
+        }
+
         /// Compares the header name with a lowercase name, ignoring case.
         package func isNamed(_ lowercase: StaticString) -> Bool { ASCII.equals(self.name, lowercase) }
     }

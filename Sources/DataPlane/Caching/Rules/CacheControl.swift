@@ -1,0 +1,62 @@
+/// The directives of a response's `Cache-Control` header that concern a shared cache (RFC 9111 section 5.2.2).
+struct CacheControl {
+    /// The value that stands for all larger numbers of seconds (RFC 9111 section 1.2.2).
+    static let maxSeconds: Int = 1 << 31
+
+    private(set) var isPublic: Bool = false
+    private(set) var isPrivate: Bool = false
+    private(set) var noStore: Bool = false
+    private(set) var noCache: Bool = false
+    private(set) var mustRevalidate: Bool = false
+    private(set) var maxAge: Int?
+    private(set) var sharedMaxAge: Int?
+    private(set) var staleWhileRevalidate: Int?
+    private(set) var staleIfError: Int?
+
+    /// Adds the directives of one header line.
+    ///
+    /// The strictest reading wins: an invalid number is 0, the smallest of repeated numbers applies, and
+    /// `private="name"` covers the whole response.
+    mutating func read(_ value: some Collection<UInt8>) {
+        var directive: [UInt8] = []
+        var (isQuoted, isEscaped): (Bool, Bool) = (false, false)
+        for byte in value {
+            switch Unicode.Scalar(byte) {
+            case _ where isEscaped: isEscaped = false
+            case "\\" where isQuoted: isEscaped = true
+            case "\"": isQuoted.toggle()
+            case _ where isQuoted: directive.append(byte)
+            // Applications also separate directives with semicolons or spaces by mistake.
+            case ",", ";", " ", "\t": self.apply(exchange(&directive, with: []))
+            default: directive.append(byte)
+            }
+        }
+        self.apply(directive)
+        // An unclosed quote may hide any directive.
+        if isQuoted { self.noStore = true }
+    }
+
+    private mutating func apply(_ directive: [UInt8]) {
+        let name: ArraySlice<UInt8> = directive.prefix { $0 != UInt8(ascii: "=") }
+        let seconds: Int = Self.seconds(directive.dropFirst(name.count + 1)) ?? 0
+        switch String(decoding: name, as: UTF8.self).lowercased() {
+        case "public": self.isPublic = true
+        case "private": self.isPrivate = true
+        case "no-store": self.noStore = true
+        case "no-cache": self.noCache = true
+        case "must-revalidate", "proxy-revalidate": self.mustRevalidate = true
+        case "max-age": self.maxAge = min(self.maxAge ?? .max, seconds)
+        case "s-maxage": self.sharedMaxAge = min(self.sharedMaxAge ?? .max, seconds)
+        case "stale-while-revalidate": self.staleWhileRevalidate = min(self.staleWhileRevalidate ?? .max, seconds)
+        case "stale-if-error": self.staleIfError = min(self.staleIfError ?? .max, seconds)
+        default: break
+        }
+    }
+
+    /// Parses a number of seconds; nil unless it consists of digits.
+    static func seconds(_ digits: some Collection<UInt8>) -> Int? {
+        let zero: UInt8 = UInt8(ascii: "0")
+        guard !digits.isEmpty, digits.allSatisfy({ $0 &- zero < 10 }) else { return nil }
+        return digits.reduce(0) { min(Self.maxSeconds, $0 * 10 + Int($1 - zero)) }
+    }
+}

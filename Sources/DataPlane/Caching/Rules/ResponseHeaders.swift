@@ -1,0 +1,70 @@
+import HTTPWire
+
+/// What a backend's response head says about caching.
+struct ResponseHeaders {
+    private static let streamTypes: [String] = ["text/event-stream", "multipart/x-mixed-replace", "application/grpc"]
+
+    private(set) var control: CacheControl = CacheControl()
+    /// The directives for CDNs, which can only restrict this cache.
+    private var cdnControl: CacheControl = CacheControl()
+    private var hasZeroAccelExpires: Bool = false
+    private(set) var hasPragmaNoCache: Bool = false
+    /// `Date` and `Expires` in Unix seconds; an invalid `Expires` lies in the past (RFC 9111 section 5.3).
+    private(set) var date: Int?
+    private(set) var expires: Int?
+    private(set) var age: Int?
+    private(set) var hasValidator: Bool = false
+    private(set) var setsCookie: Bool = false
+    private(set) var announcesTrailers: Bool = false
+    private(set) var isStream: Bool = false
+    /// The lowercase names of the request headers that select this response.
+    private(set) var varyNames: Set<String> = []
+    private(set) var groups: [String] = []
+    private(set) var lineCount: Int = 0
+    private(set) var byteCount: Int = 0
+
+    init(_ head: UnsafeRawBufferPointer) {
+        for line in HeaderLines(head) {
+            (self.lineCount, self.byteCount) = (self.lineCount + 1, line.range.upperBound)
+            self.read(line)
+        }
+    }
+
+    /// Whether a header for proxies or CDNs forbids caching, whatever `Cache-Control` allows.
+    var forbidsProxies: Bool {
+        let cdn: CacheControl = self.cdnControl
+        return self.hasZeroAccelExpires || cdn.noStore || cdn.isPrivate || cdn.noCache
+            || cdn.sharedMaxAge ?? cdn.maxAge == 0
+    }
+
+    private mutating func read(_ line: HeaderLines.Line) {
+        switch line.lowercaseName {
+        case "cache-control": self.control.read(line.value)
+        case "cdn-cache-control": self.cdnControl.read(line.value)
+        case "x-accel-expires": if CacheControl.seconds(line.value) == 0 { self.hasZeroAccelExpires = true }
+        case "pragma": if line.tokens.contains("no-cache") { self.hasPragmaNoCache = true }
+        case "date": self.date = HTTPDate.parse(line.value)
+        case "expires": self.expires = min(self.expires ?? .max, HTTPDate.parse(line.value, isStrict: true) ?? 0)
+        case "age": self.age = self.age ?? line.tokens.first.flatMap { CacheControl.seconds($0.utf8) }
+        case "etag", "last-modified": if !line.value.isEmpty { self.hasValidator = true }
+        case "set-cookie": self.setsCookie = true
+        case "trailer": self.announcesTrailers = true
+        case "content-type":
+            if let type = line.tokens.first, Self.streamTypes.contains(where: type.hasPrefix) { self.isStream = true }
+        case "vary": self.varyNames.formUnion(line.tokens)
+        // Servers such as nginx compress without saying `Vary` by default.
+        case "content-encoding": self.varyNames.insert("accept-encoding")
+        case "cache-groups": self.groups.append(String(decoding: line.value, as: UTF8.self))
+        default: break
+        }
+    }
+}
+
+extension HeaderLines.Line {
+    var lowercaseName: String { String(decoding: self.name, as: UTF8.self).lowercased() }
+
+    /// The lowercase members of a list without quoted strings.
+    var tokens: [String] {
+        self.value.split { ", \t".utf8.contains($0) }.map { String(decoding: $0, as: UTF8.self).lowercased() }
+    }
+}

@@ -1,0 +1,55 @@
+package import ApusConfiguration
+import Synchronization
+
+/// A complete response body, in the buffers of the data plane; it counts its memory with a ``MemoryCharge``.
+package protocol CacheBody: AnyObject, Sendable {
+    var length: Int { get }
+}
+
+/// A response as the backend sent it, without what belongs to one client or connection.
+package struct CachedResponse: Sendable {
+    package let status: Int
+    /// The status line and the headers, without the final empty line.
+    package var head: [UInt8]
+    package let body: any CacheBody
+    /// The backend that sent the response, whose address a redirect may contain.
+    package let origin: Endpoint?
+
+    /// Creates a response from the result of ``CacheHeads/shared(_:date:)``.
+    package init(status: Int, sharedHead: [UInt8], body: any CacheBody, origin: Endpoint?) {
+        self.head = (sharedHead + "Content-Length: \(body.length)\r\n".utf8).withUnsafeBytes { Array($0) }
+        (self.status, self.body, self.origin) = (status, body, origin)
+    }
+}
+
+/// A stored response; a revalidation makes a new entry with the same body.
+package final class CacheEntry: Sendable {
+    package let response: CachedResponse
+    package let freshness: Freshness
+    /// The key, including the values that ``vary`` names.
+    let key: CacheKey
+    let vary: Vary?
+    let purgeKeys: [PurgeKey]
+    /// The number of the last purge that is known to have spared the entry; see ``PurgeRecords``.
+    let checkedPurge: Atomic<UInt64>
+
+    /// Creates the entry for the response to a fetch, whose request had this head.
+    package init(
+        _ response: CachedResponse,
+        terms: StorageRules.Terms,
+        purgeKeys: [PurgeKey],
+        fetch: CacheFetch,
+        request: UnsafeRawBufferPointer
+    ) {
+        // A 304 may name fewer headers or tags than the body depends on.
+        let confirmed: CacheEntry? = fetch.expired?.response.body === response.body ? fetch.expired : nil
+        self.vary = Vary(terms.varyNames.union(confirmed?.vary?.names ?? []))
+        self.purgeKeys = Array(Set(purgeKeys + (confirmed?.purgeKeys.prefix(4 * CacheGroups.maxCount) ?? [])))
+        self.key = self.vary?.variant(of: fetch.key, for: request).compacted ?? fetch.key
+        (self.response, self.freshness) = (response, terms.freshness)
+        self.checkedPurge = Atomic(fetch.lastPurge)
+    }
+
+    /// The approximate memory use in bytes, without the key and the body.
+    var cost: Int { 320 + self.response.head.count + 8 * self.purgeKeys.count + (self.vary?.cost ?? 0) }
+}

@@ -1,0 +1,110 @@
+import Synchronization
+
+/// Decides whether a request is served from the store, waits for a fetch or starts one.
+extension CacheStore {
+    /// How far a request that finds no usable response can share a fetch.
+    package enum Role {
+        /// It waits for a running fetch, or else starts one that others may wait for.
+        case waiter
+        /// It has waited enough, and starts a fetch in any case.
+        case fetcher
+        /// It goes to the backend unchanged, as HEAD and range requests do.
+        case passer
+    }
+
+    package enum Lookup {
+        case fresh(CacheEntry)
+        /// An expired response to serve, and the fetch to run in the background, if one is due.
+        case stale(CacheEntry, refresh: CacheFetch?, hidesFailure: Bool)
+        case wait(CacheFetch)
+        case fetch(CacheFetch)
+    }
+
+    /// How long requests do not wait for each other after an unshareable response.
+    private static let unshareableTime: UInt64 = 120 * Freshness.second
+    private static let minRefreshInterval: UInt64 = Freshness.second
+    /// How long after a failed fetch the backends are assumed to be failing still.
+    private static let failureTime: UInt64 = 60 * Freshness.second
+
+    /// Looks up a request; `request` is the head that the backend would receive.
+    package func lookUp(_ key: CacheKey, request: UnsafeRawBufferPointer, as role: Role, now: UInt64) -> Lookup {
+        var variantKey: CacheKey?
+        while true {
+            var vary: Vary?
+            let lookup: Lookup? = self.shard(of: variantKey ?? key).state.withLock { shard in
+                let slot: CacheSlot? = shard.slots[variantKey ?? key]
+                slot?.countUse()
+                switch slot?.content {
+                case .entry(let entry) where now < entry.freshness.freshUntil && !self.isPurged(entry):
+                    return .fresh(entry)
+                case .variants(let found) where variantKey == nil:
+                    vary = found
+                    return nil
+                default: return self.miss(key, variantKey, slot, as: role, in: &shard, now: now)
+                }
+            }
+            if let lookup { return lookup }
+            variantKey = vary?.variant(of: key, for: request)
+        }
+    }
+
+    private func miss(
+        _ key: CacheKey,
+        _ variantKey: CacheKey?,
+        _ slot: CacheSlot?,
+        as role: Role,
+        in shard: inout Shard.State,
+        now: UInt64
+    ) -> Lookup {
+        // Read the number first, so that a revalidation cannot miss a purge that the check below does not see.
+        let lastPurge: UInt64 = self.lastPurge
+        let expired: CacheEntry? = slot?.entry.flatMap { self.isPurged($0) ? nil : $0 }
+        let running: CacheFetch? = shard.fetches[variantKey ?? key]
+        func begin(_ kind: CacheFetch.Kind) -> CacheFetch {
+            let fetch: CacheFetch = CacheFetch(
+                key: key,
+                variantKey: variantKey,
+                expired: expired,
+                kind: kind,
+                lastPurge: lastPurge,
+                now: now
+            )
+            if kind == .shared { shard.fetches[fetch.variantKey] = fetch }
+            return fetch
+        }
+
+        if let expired {
+            let isFailing: Bool = slot?.failedAt.map { running != nil || now < $0 + Self.failureTime } ?? false
+            if now < expired.freshness.refreshableUntil || isFailing && now < expired.freshness.fallbackUntil {
+                let isDue: Bool = running == nil && slot?.failedAt.map { now >= $0 + Self.minRefreshInterval } ?? true
+                return .stale(expired, refresh: isDue ? begin(.shared) : nil, hidesFailure: isFailing)
+            }
+        }
+        let isMarked: Bool = slot.map { $0.entry == nil && now < $0.fetchedAt + Self.unshareableTime } ?? false
+        guard role != .passer, !isMarked else { return .fetch(begin(.unchanged)) }
+        guard slot?.entry?.freshness.isShareable != false else { return .fetch(begin(.unshared)) }
+        if let running, role == .waiter, now < running.deadline { return .wait(running) }
+        return .fetch(begin(running == nil ? .shared : .unshared))
+    }
+
+    /// Whether a request that has waited for a fetch may have its response.
+    ///
+    /// `lastPurge` is the number at the request's arrival. A later purge does not concern the request, so constant
+    /// purging cannot keep it waiting.
+    package func mayShare(
+        _ entry: CacheEntry,
+        of fetch: CacheFetch,
+        with request: UnsafeRawBufferPointer,
+        lastPurge: UInt64
+    ) -> Bool {
+        entry.freshness.isShareable && entry.key == entry.vary?.variant(of: fetch.key, for: request) ?? fetch.key
+            && (fetch.lastPurge >= lastPurge || !self.isPurged(entry))
+    }
+
+    /// Returns the expired response to serve in place of a fetch's failure, if `stale-if-error` allows one.
+    package func fallback(for fetch: CacheFetch, now: UInt64) -> CacheEntry? {
+        // Another fetch may have replaced or deleted the entry in the meantime.
+        let entry: CacheEntry? = self.shard(of: fetch.variantKey).state.withLock { $0.slots[fetch.variantKey]?.entry }
+        return entry.flatMap { now < $0.freshness.fallbackUntil && !self.isPurged($0) ? $0 : nil }
+    }
+}

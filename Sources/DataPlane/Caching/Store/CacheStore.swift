@@ -1,0 +1,162 @@
+import Synchronization
+
+/// A node's cached responses and running fetches, shared by all threads.
+///
+/// A lookup locks one shard at a time. A change takes the eviction lock first, and then its shard's.
+package final class CacheStore: Sendable {
+    final class Shard: Sendable {
+        struct State {
+            var slots: [CacheKey: CacheSlot] = [:]
+            /// The fetches that other requests may wait for.
+            var fetches: [CacheKey: CacheFetch] = [:]
+        }
+
+        let state: Mutex<State> = Mutex(State())
+    }
+
+    private struct Inventory {
+        var order: EvictionOrder = EvictionOrder()
+        var entries: Int = 0
+        var evictions: Int = 0
+        var lastSweep: (purge: UInt64, time: UInt64) = (0, 0)
+    }
+
+    private static let shardCount: Int = 32
+    /// The least time between two sweeps for each entry, in nanoseconds, which keeps them to a few percent of a core.
+    private static let sweepIntervalPerEntry: UInt64 = 50_000
+
+    package let memory: CacheMemory
+    let purges: PurgeRecords = PurgeRecords()
+    private let shards: [Shard] = (0..<CacheStore.shardCount).map { _ in Shard() }
+    private let inventory: Mutex<Inventory> = Mutex(Inventory())
+
+    package init(grant: any MemoryGrant) { self.memory = CacheMemory(grant: grant) }
+
+    // The slots retain their neighbors.
+    deinit { self.removeSlots { _, _ in true } }
+
+    func shard(of key: CacheKey) -> Shard { self.shards[key.digest & (Self.shardCount - 1)] }
+
+    package var counts: (entries: Int, evictions: Int) { self.inventory.withLock { ($0.entries, $0.evictions) } }
+
+    // MARK: Fetches
+
+    /// Evicts entries for the bytes that fetches have just charged; false if a fetch must do without them.
+    package func makeRoomForFetches() -> Bool {
+        self.memory.fetchBytes <= self.memory.effectiveCapacity / 4 && self.shrink()
+    }
+
+    /// Applies the outcome of a fetch, and wakes its waiters.
+    package func end(_ fetch: CacheFetch, _ outcome: CacheFetch.Outcome, now: UInt64) {
+        switch outcome {
+        case .complete(let entry) where !self.isPurged(entry):
+            self.put(.entry(entry), at: entry.key, from: fetch)
+            if let vary = entry.vary { self.put(.variants(vary), at: fetch.key, from: fetch) }
+        case .unshareable: self.put(.unshareable, at: fetch.variantKey, from: fetch)
+        case .complete, .failed, .abandoned: break
+        }
+        self.shard(of: fetch.variantKey).state.withLock { shard in
+            if case .failed = outcome, let slot = shard.slots[fetch.variantKey], slot.entry === fetch.expired {
+                slot.failedAt = now
+            }
+            guard let running = shard.fetches[fetch.variantKey] else { return }
+            // A fetch that hangs while a later one succeeds must not keep requests from collapsing.
+            let isOvertaken: Bool = if case .complete = outcome { running.deadline <= fetch.startedAt } else { false }
+            if running === fetch || isOvertaken { shard.fetches[fetch.variantKey] = nil }
+        }
+        fetch.wakeWaiters(with: outcome)
+    }
+
+    /// Sets a key's content, unless a later fetch has already done so.
+    private func put(_ content: CacheSlot.Content, at key: CacheKey, from fetch: CacheFetch) {
+        self.inventory.withLock { inventory in
+            self.shard(of: key).state.withLock { shard in
+                guard shard.slots[key]?.fetchedAt ?? 0 <= fetch.startedAt else { return }
+                // Removing the old key lets the table, the slot and the entry share one buffer.
+                let known: CacheSlot? = shard.slots.removeValue(forKey: key)
+                let slot: CacheSlot = known ?? CacheSlot(key: key)
+                if known == nil { inventory.order.insert(slot) } else { self.count(slot, -1, in: &inventory) }
+                (slot.key, slot.content, slot.fetchedAt, slot.failedAt) = (key, content, fetch.startedAt, nil)
+                shard.slots[key] = slot
+                inventory.order.reweigh(slot)
+                self.count(slot, 1, in: &inventory)
+            }
+        }
+        self.shrink()
+    }
+
+    // MARK: Eviction
+
+    /// Evicts until the cache fits its capacity and its grant; false if that is impossible.
+    @discardableResult
+    package func shrink() -> Bool {
+        while self.memory.room < 0 {
+            let hasEvicted: Bool = self.inventory.withLock { inventory in
+                guard let slot = inventory.order.nextVictim() else { return false }
+                if slot.entry != nil { inventory.evictions += 1 }
+                self.remove(slot, from: &inventory)
+                return true
+            }
+            guard hasEvicted else { return false }
+        }
+        return true
+    }
+
+    private func remove(_ slot: CacheSlot, from inventory: inout Inventory) {
+        inventory.order.remove(slot)
+        self.count(slot, -1, in: &inventory)
+        self.shard(of: slot.key).state.withLock { shard in
+            shard.slots[slot.key] = nil
+            // A dictionary keeps its largest size, which nothing counts once its slots are gone.
+            if shard.slots.capacity > 8 * shard.slots.count + 64 {
+                shard.slots = Dictionary(uniqueKeysWithValues: shard.slots.map { ($0, $1) })
+            }
+        }
+    }
+
+    private func count(_ slot: CacheSlot, _ sign: Int, in inventory: inout Inventory) {
+        self.memory.add(sign * slot.cost)
+        if slot.entry != nil { inventory.entries += sign }
+    }
+
+    // MARK: Purging
+
+    /// Keeps all matching responses whose fetch has begun from being served; ``sweep(now:isRouteGone:)`` frees them.
+    package func purge(_ keys: [PurgeKey]) { self.purges.add(keys) }
+
+    package func isPurged(_ entry: CacheEntry) -> Bool { self.purges.covers(entry) }
+
+    /// The number of the last purge.
+    package var lastPurge: UInt64 { self.purges.last }
+
+    package func isSweepDue(at now: UInt64) -> Bool {
+        self.purges.isRotationDue(at: now)
+            || self.inventory.withLock {
+                $0.lastSweep.purge != self.lastPurge
+                    && now >= $0.lastSweep.time + UInt64($0.entries) * Self.sweepIntervalPerEntry
+            }
+    }
+
+    /// Frees purged entries, those of routes that are gone, and old purge records.
+    ///
+    /// It visits every entry, and so must not run on an event loop.
+    package func sweep(now: UInt64, isRouteGone: (Int) -> Bool) {
+        self.inventory.withLock { $0.lastSweep = (self.lastPurge, now) }
+        self.removeSlots { key, entry in isRouteGone(key.route) || entry.map(self.isPurged) == true }
+        if self.purges.isRotationDue(at: now) { self.purges.rotate(at: now) }
+    }
+
+    private func removeSlots(where isObsolete: (CacheKey, CacheEntry?) -> Bool) {
+        for shard in self.shards {
+            // Each lock is held only briefly, since event loops need it too.
+            for key in shard.state.withLock({ Array($0.slots.keys) }) {
+                let entry: CacheEntry? = shard.state.withLock { $0.slots[key]?.entry }
+                guard isObsolete(key, entry) else { continue }
+                self.inventory.withLock { inventory in
+                    guard let slot = shard.state.withLock({ $0.slots[key] }), slot.entry === entry else { return }
+                    self.remove(slot, from: &inventory)
+                }
+            }
+        }
+    }
+}
