@@ -62,12 +62,15 @@ extension ClientConnection: ConnectionDelegate {
         self.connection = nil
         self.worker.timers.remove(self)
         self.worker.clients.remove(self)
-        if self.stream == nil { self.listener.metrics.openConnections -= 1 }
+        if self.isCounted { self.listener.metrics.openConnections -= 1 }
         self.exchange?.clientDisconnected(now: self.worker.now)
         self.dedicatedUpstreams.closeAll()
     }
 
     // MARK: Calls to the connection
+
+    /// Whether this counts as a client connection in limits and metrics.
+    var isCounted: Bool { self.stream == nil && !self.isBackground }
 
     var isDisconnected: Bool { self.connection == nil }
 

@@ -86,6 +86,8 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
     private var isAwaitingUpstreamReturnToPool = false
     /// The transport's writability, cached because querying the channel is slower.
     private(set) var isWritable = true
+    /// Whether the transport is a ``BackgroundConnection``.
+    var isBackground: Bool = false
 
     /// The client of the current or most recent request.
     var client = EffectiveClientInfo()
@@ -242,7 +244,7 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
         self.acquireExchange(now: now).reject(reason, head, now: now)
     }
 
-    private func acquireExchange(now: UInt64) -> Exchange {
+    func acquireExchange(now: UInt64) -> Exchange {
         let exchange = self.worker.clients.takeExchange(for: self)
         self.exchange = exchange
         if self.stream == nil {
@@ -258,6 +260,11 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
     func releaseExchange() {
         guard let exchange = self.exchange.take() else { return }
         self.worker.clients.recycle(exchange)
+    }
+
+    func moveExchange(to other: ClientConnection) {
+        other.exchange = self.exchange.take()
+        other.exchange?.assign(to: other)
     }
 
     /// Continues with the next request or closes the connection, as `action` says.

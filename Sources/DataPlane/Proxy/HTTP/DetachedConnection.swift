@@ -3,20 +3,16 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// Replaces the connection of a client that has left, while its complete request is delivered; discards all output.
+/// Replaces the connection of a client that has left, while its complete request is delivered.
 ///
 /// The request goes on as that of a half-closed client until its response head arrives. The client keeps one connection
 /// slot of its node and of its listener until its last such request has ended.
-final class DetachedConnection: Connection {
-    private let client: ClientConnection
+final class DetachedConnection: DiscardingConnection {
     private let limiter: ListenerConnectionLimiter
-    private var isClosed: Bool = false
 
     fileprivate init(_ client: ClientConnection, limiter: ListenerConnectionLimiter) {
-        self.client = client
         self.limiter = limiter
-        super.init()
-        self.delegate = client
+        super.init(for: client)
         // An HTTP/1 connection still has its slot of the node.
         if let parent = client.stream?.clientInfo {
             parent.detachedStreams.append(client)
@@ -26,27 +22,7 @@ final class DetachedConnection: Connection {
         self.limiter.acquire()
     }
 
-    override func enqueue(_ bytes: ByteBuffer) {}
-    override func flush() {}
-    override func read() {}
-    override var needsFlush: Bool { false }
-    override var queuedBytes: Int { 0 }
-    override var unacknowledgedBytes: Int { 0 }
-    override var mayHaveMoreInput: Bool { false }
-
-    override func endOutput() { self.close() }
-    override func closeWhenSent() { self.close() }
-    override func reset() { self.close() }
-
-    override func close(isOrderly: Bool) {
-        guard !self.isClosed else { return }
-        self.isClosed = true
-        self.client.worker.notifyAtIterationEnd(self)
-    }
-
-    override func iterationEnded() {
-        guard let delegate = self.delegate.take() else { return }
-        delegate.connectionEnded(nil)
+    override func didEnd() {
         if let parent = self.client.stream?.clientInfo {
             parent.detachedStreams.removeAll { $0 === self.client }
             guard parent.detachedStreams.isEmpty else { return }

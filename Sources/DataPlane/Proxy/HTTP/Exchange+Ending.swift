@@ -28,6 +28,7 @@ extension Exchange {
     /// If `retryAfterSeconds` is nil, `Retry-After` has the reason's default value.
     func respond(_ reason: LocalResponseReason, retryAfterSeconds: Int? = nil, now: UInt64) {
         self.releaseBackends()
+        if self.supplyFallback(for: reason, now: now) { return }
         self.writeToClient(
             LocalResponse(reason, retryAfterSeconds: retryAfterSeconds ?? reason.retryAfterSeconds, for: self)
         )
@@ -56,6 +57,7 @@ extension Exchange {
 
     /// Ends the exchange without closing the client connection.
     func cancel(_ reason: LocalResponseReason?, now: UInt64) {
+        if reason == .clientGone, self.moveToBackground(now: now) { return }
         let connection = self.connection
         self.releaseBackends()
         self.stateMachine.aborted()

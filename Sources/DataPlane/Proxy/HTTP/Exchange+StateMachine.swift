@@ -132,6 +132,8 @@ struct ExchangeStateMachine {
     private(set) var closeAfterResponse = false
     /// The retry rules of the request's pool or route.
     private(set) var retryRules = RetryRules()
+    /// Whether those rules are configured, in which case retries come from the pool's budget.
+    private(set) var hasRetryPolicy: Bool = false
     /// Whether the request is idempotent, or the retry rules treat it as such.
     private(set) var isTreatedAsIdempotent = false
     /// Whether the exchange was upgraded to a tunnel.
@@ -162,6 +164,7 @@ struct ExchangeStateMachine {
         self.isReplayableIfRefused = true
         self.closeAfterResponse = !keepAlive
         self.retryRules = RetryRules()
+        self.hasRetryPolicy = false
         self.isTreatedAsIdempotent = isIdempotent
         self.isHTTP10 = isHTTP10
         self.isTunnel = false
@@ -177,6 +180,7 @@ struct ExchangeStateMachine {
     /// Applies the retry rules of the pool or route.
     mutating func apply(_ rules: RetryRules) {
         self.retryRules = rules
+        self.hasRetryPolicy = true
         if rules.retriesNonIdempotent { self.isTreatedAsIdempotent = true }
     }
 
@@ -372,6 +376,9 @@ struct ExchangeStateMachine {
         let downstream: EndAction.Downstream = !self.closeAfterResponse ? .keep : linger ? .linger : .close
         return EndAction(keepUpstream: keepUpstream, downstream: downstream)
     }
+
+    /// Records that the exchange goes on without its client, so that no request follows it.
+    mutating func clientLeft() { self.closeAfterResponse = true }
 
     /// Records that the exchange ended before its response was complete.
     mutating func aborted() {

@@ -113,6 +113,17 @@ final class Exchange {
         return RequestPipeline(self, rawHead).start(denial: denial)
     }
 
+    /// Begins a GET whose head is already prepared, with the route, pool and sticky session of another request.
+    func begin(_ head: ByteBuffer, like original: Exchange, now: UInt64) {
+        (self.method, self.isHTTP10, self.requestHead) = (.get, false, head)
+        self.requestBodyReader = BodyReader(RequestFraming.none)
+        self.stateMachine.requestBegan(isIdempotent: true, hasBody: false, keepAlive: false, isHTTP10: false)
+        if original.stateMachine.hasRetryPolicy { self.stateMachine.apply(original.stateMachine.retryRules) }
+        self.countRequestAndResetState(now: now)
+        (self.pinnedSnapshot, self.routeSettings) = (original.snapshot, original.routeSettings)
+        (self.pool, self.pickContext) = (original.pool, original.pickContext)
+    }
+
     // MARK: Pick
 
     /// Sends the request to its destination, once the raw head is no longer needed.
@@ -144,8 +155,16 @@ final class Exchange {
         RequestBuffering.awaitBody(of: self, sendContinue: forwarding.handlesExpectContinue, now: now)
     }
 
-    /// Picks a backend once any body buffering is done.
+    /// Picks a backend once any body buffering is done, unless a filter holds the request back or has its response.
     func dispatch(to pool: PerLoopPoolState, now: UInt64) {
+        if let state = self.filterStates.dispatcher {
+            switch state.onDispatch(FilterContext(self)) {
+            case .forward: break
+            case .suspended: return
+            case .supply(let response): return self.supply(response, pool: pool, now: now)
+            }
+        }
+        if self.stateMachine.hasRetryPolicy { pool.shared.retryBudget.requestBegan(now: now) }
         let connection = self.connection
         if self.extras != nil {
             RequestBuffering.convertToContentLength(of: self)
@@ -216,18 +235,30 @@ final class Exchange {
     /// Handles response bytes from a backend.
     func handleResponseBytes(_ receivedBytes: consuming ByteBuffer, from upstream: UpstreamConnection) {
         var bytes = receivedBytes
-        if self.extras != nil,
-            !RequestHedging.decideWhetherAttemptWins(self, receiving: &bytes, from: upstream)
-        {
-            return
+        if let extras = self.extras {
+            guard RequestHedging.decideWhetherAttemptWins(self, receiving: &bytes, from: upstream) else { return }
+            if self.stateMachine.response == .receivingBody {
+                extras.responseObserver?.onBody(bytes, FilterContext(self))
+            }
+            if let buffer = extras.responseBuffer { return buffer.append(bytes) }
         }
-        if let buffer = self.extras?.responseBuffer { return buffer.append(bytes) }
         let (pool, now) = (upstream.pool, self.worker.now)
         switch ResponseReader.read(self, &bytes, pool: pool, now: now) {
         case .retry(let step):
             RetryHandler.discardResponse(bytes, of: self, pool: pool, now: now)
             self.perform(step, now: now)
-        case .replaced(let lines): self.replaceWithErrorPage(keeping: lines, receivedBody: bytes, pool: pool, now: now)
+        case .replaced(let lines):
+            let status: Int = self.parser.response.status
+            self.extras?.responseObserver?.onBodyReplaced(FilterContext(self))
+            self.discardResponse(receivedBody: bytes, pool: pool, now: now)
+            self.respondWithErrorPage(for: status, keeping: lines, now: now)
+        case .supplied:
+            guard let response = self.extras?.suppliedResponse.take() else {
+                preconditionFailure("no supplied response")
+            }
+            self.stats.backendStatus = self.parser.response.status
+            self.discardResponse(receivedBody: bytes, pool: pool, now: now)
+            self.supply(response, pool: pool, now: now)
         case .unusable(let reason): self.fail(reason, now: now)
         case .invalid(let failure): self.perform(BackendFailover.rejectInvalidResponse(self, failure), now: now)
         case .complete:
@@ -244,7 +275,9 @@ final class Exchange {
             if bytes.readableBytes > 0 { self.attempt?.unparsedBytes = bytes }
             // A partial response head does not extend the response timeout.
             if self.stateMachine.response != .pending {
-                if self.connection.isDetached { return self.abort(.clientGone, now: now) }
+                if self.connection.isDetached || self.connection.isBackground && !self.isWantedWithoutClient {
+                    return self.abort(.clientGone, now: now)
+                }
                 self.setDeadline(now: now)
                 if self.stateMachine.request != .receivingBody { self.pinnedSnapshot = nil }
             }
@@ -282,13 +315,34 @@ final class Exchange {
     func releaseResourcesAndLog(_ reason: LocalResponseReason?, now: UInt64) {
         self.worker.inFlightCount -= 1
         if self.stats.backendStatus != 0 { self.observeResponse(isComplete: reason == nil) }
-        let trace = self.span == nil ? nil : ExchangeTracing.finishSpan(self, reason)
+        let trace: TraceContext? = self.finishSpan(reason)
         let extras = self.extras.take()
-        extras?.releaseResources(on: self.worker)
+        if let extras {
+            extras.responseObserver?.onEnd(reason, FilterContext(self))
+            extras.releaseResources(on: self.worker)
+        }
         self.routeSettings = nil
         self.matchedRoute = nil
         self.pickContext.stickySession = nil
         self.releaseReplayBuffers()
+        if !self.connection.isBackground {
+            self.recordEnd(reason, extras, trace: trace, now: now)
+        } else if let reason {
+            self.worker.unloggedFailures.add(reason, extras?.errorDetail, of: self)
+        } else {
+            ExchangeRecorder.recordBackendResult(of: self, nil, now: now)
+        }
+        self.identity = RequestUserIdentity()
+        self.pinnedSnapshot = nil
+    }
+
+    func finishSpan(_ reason: LocalResponseReason?) -> TraceContext? {
+        self.span == nil ? nil : ExchangeTracing.finishSpan(self, reason)
+    }
+
+    /// Records how the request has ended for its client, and completes its filters.
+    @inline(__always)
+    func recordEnd(_ reason: LocalResponseReason?, _ extras: ExchangeExtras?, trace: TraceContext?, now: UInt64) {
         ExchangeRecorder.recordMetrics(self, reason, extras?.errorDetail, now: now)
         if self.connection.listener.writesAccessLog { self.worker.requestRecorder.record(self, reason, now: now) }
         if !self.filterStates.activeStates.isEmpty {
@@ -297,7 +351,5 @@ final class Exchange {
         if let line = self.accessLogLine.take() {
             ExchangeRecorder.finishLogLine(line, of: self, extras, reason, trace: trace, now: now)
         }
-        self.identity = RequestUserIdentity()
-        self.pinnedSnapshot = nil
     }
 }

@@ -19,6 +19,10 @@ final class ExchangeExtras {
     var bodySource: (any ResponseBodySource)?
     /// Transforms the response body.
     var bodyFilter: (any ResponseBodyFilter)?
+    var responseObserver: (any ResponseObserver)?
+    /// The observer's replacement for the response that is being read.
+    var suppliedResponse: SuppliedResponse?
+    var suspendedDispatch: SuspendedDispatch?
     /// Set while the request is suspended before a backend is picked.
     var suspensionReason: RequestSuspensionReason?
     /// The number of body bytes inspected but not yet forwarded.
@@ -88,11 +92,17 @@ final class ExchangeExtras {
         }
         self.releaseReplayCharge(on: worker)
         self.responseBuffer.take()?.discard()
-        while let entry = self.halfClosedEntries.popLast() { entry.remove() }
         self.retryPermits.releaseAll()
         if let timer = self.requestTimer { worker.timers.remove(timer) }
         if let timer = self.attemptTimer { worker.timers.remove(timer) }
-        self.bodyFilter?.exchangeEnded()
+        self.releaseClientResources()
+    }
+
+    /// Releases what only the client needs.
+    func releaseClientResources() {
+        while let entry = self.halfClosedEntries.popLast() { entry.remove() }
+        self.downloadRateTracker = nil
+        self.bodyFilter.take()?.exchangeEnded()
     }
 
     func releaseReplayCharge(on worker: Worker) {

@@ -18,6 +18,9 @@ struct ExchangeStats {
     var isAbandoned: Bool = false
     /// Whether the response had to pause because the client was not reading.
     var hasClientBlocked: Bool = false
+    /// Whether a filter has provided the response in a backend's place.
+    var isSupplied: Bool = false
+    var filterFields: FilterLogFields = FilterLogFields()
     /// The gRPC status, or nil for other requests.
     var grpcStatus: Int?
     /// Bytes of the response sent to the client, head included.
@@ -42,6 +45,8 @@ struct ExchangeStats {
         self.backendStatus = 0
         self.isAbandoned = false
         self.hasClientBlocked = false
+        self.isSupplied = false
+        self.filterFields = FilterLogFields()
         self.bytesOut = 0
         self.retries = 0
         self.routeNumber = 0

@@ -20,7 +20,8 @@ enum ExchangeTimeoutHandler {
     /// Restarts the timeout of a response that involves no backend.
     static func startIdleTimeout(of exchange: Exchange) {
         let timeout =
-            exchange.routeSettings?.idleTimeout ?? exchange.snapshot.settings.limitsAndTimeouts.idleTimeout
+            exchange.routeSettings?.idleTimeout ?? exchange.pool?.settings.idleTimeout
+            ?? exchange.snapshot.settings.limitsAndTimeouts.idleTimeout
         exchange.connection.setDeadline(.exchange, now: exchange.worker.now, after: timeout)
     }
 

@@ -31,7 +31,7 @@ extension ClientConnection: GracefullyClosableConnection {
 
     /// Whether this is an HTTP/1 connection that can carry further requests.
     var isReusableHTTP1Connection: Bool {
-        self.stream == nil && self.closeState == .notClosing && self.exchange?.stateMachine.isTunnel != true
+        self.isCounted && self.closeState == .notClosing && self.exchange?.stateMachine.isTunnel != true
     }
 
     /// Whether the response just parsed is a challenge, as in NTLM, that is valid only on this connection.

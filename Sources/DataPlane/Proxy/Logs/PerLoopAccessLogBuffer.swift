@@ -1,10 +1,12 @@
 import Backends
 import Base
+import Caching
 import EventLoops
 import HTTPWire
 import Logs
 import NIOCore
 import Routing
+import Statistics
 import Tracing
 
 /// One event loop's access log buffer, which is passed to the log thread when it is full or on a timer.
@@ -159,6 +161,8 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
                 routeNumber: record.routeNumber,
                 pool: pool,
                 backend: backend,
+                cacheResult: record.filterFields.cacheResult,
+                cacheDetail: record.filterFields.cacheDetail?.rawValue,
                 failureReason: reason,
                 errorDetail: errorDetail,
                 failedAttemptsLogValue: failedAttempts,
@@ -184,6 +188,8 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         }
         self.writeUpstreamFields(pool: pool, backend: backend, reason: reason, cause: errorDetail?.message, to: &line)
         self.write(failedAttempts: failedAttempts, to: &line)
+        if let result = record.filterFields.cacheResult { line.writeJSONField("cache", result.rawValue) }
+        if let detail = record.filterFields.cacheDetail { line.writeJSONField("cache_detail", detail.rawValue) }
         if let trace { line.writeTraceLogFields(trace) }
         Self.writeNumericFields(record, requestBytes: requestBytes, totalDuration: total, to: &line)
         self.append(line)

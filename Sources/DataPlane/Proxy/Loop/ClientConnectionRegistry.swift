@@ -13,6 +13,8 @@ final class ClientConnectionRegistry {
     /// All HTTP/2 and HTTP/3 client connections.
     private var multiplexedConnections: [ObjectIdentifier: any MultiplexedClientConnection] = [:]
     private(set) var connectionCount = 0
+    /// The number of ``BackgroundConnection``s, which are in the list but not in ``connectionCount``.
+    var backgroundCount: Int = 0
     /// The node's client connection limit and this loop's rejection counts.
     var capacity = ClientConnectionCapacity()
 
@@ -20,7 +22,7 @@ final class ClientConnectionRegistry {
         connection.nextConnection = self.firstConnection
         self.firstConnection?.previousConnection = connection
         self.firstConnection = connection
-        if connection.stream == nil { self.connectionOpened() }
+        if connection.isCounted { self.connectionOpened() }
     }
 
     func remove(_ connection: ClientConnection) {
@@ -30,7 +32,7 @@ final class ClientConnectionRegistry {
         connection.nextConnection = nil
         if let previous { previous.nextConnection = next } else { self.firstConnection = next }
         next?.previousConnection = previous
-        if connection.stream == nil { self.connectionClosed() }
+        if connection.isCounted { self.connectionClosed() }
     }
 
     /// Returns a pooled or new exchange for a connection's next request.

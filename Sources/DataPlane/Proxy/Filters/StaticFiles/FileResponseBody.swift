@@ -72,17 +72,10 @@ final class FileResponseBody: ResponseBodySource, @unchecked Sendable {
             return false
         }
         self.remainingRange = self.remainingRange.dropFirst(bytes.readableBytes)
-        guard let filter = stream.filter else {
-            stream.write(bytes)
-            stream.flush()
-            return stream.isStillSupplied(by: self)
-        }
-        filter.add(bytes)
-        if self.remainingRange.isEmpty { filter.inputEnded() }
-        var output = ByteBuffer()
-        filter.process(into: &output)
-        stream.write(output)
-        return !filter.hasPendingWork
+        stream.add(bytes, isLast: self.remainingRange.isEmpty)
+        if let filter = stream.filter { return !filter.hasPendingWork }
+        stream.flush()
+        return stream.isStillSupplied(by: self)
     }
 
     /// Reads a chunk on a disk thread and then sends it, so that a hung file server cannot block the event loop.

@@ -94,6 +94,14 @@ enum ExchangeRecorder {
         exchange.filterStates.deactivateAll()
     }
 
+    @inline(__always)
+    static func recordBackendResult(of exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
+        guard let backend = exchange.backend else { return }
+        backend.recordDuration(nanoseconds: now &- exchange.stats.startedAt)
+        let status: Int = exchange.stats.isSupplied ? exchange.stats.backendStatus : exchange.stats.status
+        if reason == nil, 100..<500 ~= status { backend.counts.lastSuccessTime = now }
+    }
+
     static func recordMetrics(
         _ exchange: Exchange,
         _ reason: LocalResponseReason?,
@@ -124,10 +132,7 @@ enum ExchangeRecorder {
                 pool.metrics.countResponse(status: exchange.stats.status)
             }
             pool.metrics.requestDurations.record(nanoseconds: now &- exchange.stats.startedAt)
-            exchange.backend?.recordDuration(nanoseconds: now &- exchange.stats.startedAt)
-            if reason == nil, 100..<500 ~= exchange.stats.status {
-                exchange.backend?.counts.lastSuccessTime = now
-            }
+            self.recordBackendResult(of: exchange, reason, now: now)
         }
         pool.metrics.requestBytes &+= exchange.requestBodyReader.payloadBytes
         pool.metrics.responseBytes &+= exchange.stats.bytesOut

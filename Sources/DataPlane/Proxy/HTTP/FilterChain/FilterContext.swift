@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import EventLoops
 import HTTPWire
@@ -58,6 +59,8 @@ struct FilterContext {
 
     var method: HTTPWire.Method { self.exchange.method }
 
+    var hasUnreadBody: Bool { !self.exchange.requestBodyReader.isComplete }
+
     /// The number of body bytes still to be forwarded, or nil if it is unknown.
     var remainingContentLength: UInt64? { self.exchange.requestBodyReader.remainingContentLength }
 
@@ -91,7 +94,47 @@ struct FilterContext {
         )
     }
 
+    // MARK: The pool
+
+    /// The pool that serves the request, once one is chosen.
+    var pool: PerLoopPoolState? { self.exchange.pool }
+
+    /// The address of the most recently tried backend.
+    var backendEndpoint: Endpoint? { self.exchange.backend?.shared.endpoint }
+
+    /// Whether the backend may know the user by the connection, as with NTLM.
+    var usesConnectionAuth: Bool {
+        self.exchange.extras?.usesConnectionBasedAuth == true || self.exchange.connection.pinnedConnections != nil
+    }
+
+    /// The head that the backend receives, from ``FilterState/onDispatch(_:)`` until the response starts.
+    var upstreamHead: ByteBuffer? {
+        get { self.exchange.requestHead }
+        nonmutating set { self.exchange.requestHead = newValue }
+    }
+
+    /// Lets an active state decide whether the request enters its pool; only one state per request may do so.
+    func interceptDispatch(with state: FilterState) { self.exchange.filterStates.dispatcher = state }
+
+    /// Holds the request back, for ``DispatchResult/suspended``.
+    func suspendDispatch() -> SuspendedDispatch { SuspendedDispatch(self.exchange) }
+
+    /// Sends a prepared GET to the request's pool for an observer alone; false if it cannot start now.
+    func sendInBackground(_ head: ByteBuffer, for observer: any ResponseObserver) -> Bool {
+        self.exchange.sendInBackground(head, for: observer)
+    }
+
     // MARK: The response
+
+    /// Sets the request's only observer of the backend's response.
+    func observeResponse(with observer: any ResponseObserver) {
+        self.exchange.ensureExtras().responseObserver = observer
+    }
+
+    var logFields: FilterLogFields {
+        get { self.exchange.stats.filterFields }
+        nonmutating set { self.exchange.stats.filterFields = newValue }
+    }
 
     /// Adds header changes that apply to the request's response, whether it comes from a backend or from Apus.
     func changeResponseHeaders(_ changes: ResponseHeaderChanges) {

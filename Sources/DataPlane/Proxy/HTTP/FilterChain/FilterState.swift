@@ -14,6 +14,9 @@ class FilterState {
     /// Called before a backend is picked, with the head that the backend will receive.
     func onUpstreamRequest(_ head: inout ByteBuffer, original request: RequestView, _ context: FilterContext) {}
 
+    /// Called before the request enters its pool, if the state has called ``FilterContext/interceptDispatch(with:)``.
+    func onDispatch(_ context: FilterContext) -> DispatchResult { .forward }
+
     /// Called with the head of a backend, file or local response; returns its replacement, or nil to keep it.
     ///
     /// `body` is nil for a local response whose body is already serialized.
@@ -51,6 +54,8 @@ struct FilterStateStore {
     private var allocatedStates: [FilterState] = []
     /// The filter states that the current request has activated.
     private(set) var activeStates: [FilterState] = []
+    /// The active state that decides whether the request enters its pool.
+    var dispatcher: FilterState?
 
     mutating func activate<State: FilterState>(_ stateType: State.Type) -> State {
         let index = self.allocatedStates.firstIndex { type(of: $0) == stateType } ?? self.allocatedStates.count
@@ -66,5 +71,6 @@ struct FilterStateStore {
     mutating func deactivateAll() {
         for state in self.activeStates { state.isActive = false }
         self.activeStates.removeAll(keepingCapacity: true)
+        self.dispatcher = nil
     }
 }

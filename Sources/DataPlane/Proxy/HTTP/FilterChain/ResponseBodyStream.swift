@@ -71,6 +71,19 @@ struct ResponseBodyStream {
         self.exchange.extras?.bodySource === source
     }
 
+    /// Whether the client and the filter can take more of a ``ResponseBodySource``'s bytes.
+    var acceptsInput: Bool { self.exchange.isClientWritable }
+
+    /// Queues the next bytes of a ``ResponseBodySource`` for the client, through the filter if there is one.
+    func add(_ bytes: ByteBuffer, isLast: Bool) {
+        guard let filter = self.filter else { return self.write(bytes) }
+        filter.add(bytes)
+        if isLast { filter.inputEnded() }
+        var output: ByteBuffer = ByteBuffer()
+        filter.process(into: &output)
+        self.write(output)
+    }
+
     /// Queues bytes for the client.
     func write(_ bytes: ByteBuffer) { if bytes.readableBytes > 0 { self.exchange.writeToClient(bytes) } }
 

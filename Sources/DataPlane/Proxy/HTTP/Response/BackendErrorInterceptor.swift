@@ -40,15 +40,10 @@ enum BackendErrorInterceptor {
 }
 
 extension Exchange {
-    /// Responds with an error page for the just-parsed backend status, and ends the exchange.
+    /// Counts the just-parsed response for its backend, and ends the attempt without forwarding it.
     ///
-    /// `headerLines` are the backend headers to preserve. `receivedBody` is the part of the backend's body received so far.
-    func replaceWithErrorPage(
-        keeping headerLines: [UInt8],
-        receivedBody: ByteBuffer,
-        pool: PerLoopPoolState,
-        now: UInt64
-    ) {
+    /// `receivedBody` is the part of its body received so far.
+    func discardResponse(receivedBody: ByteBuffer, pool: PerLoopPoolState, now: UInt64) {
         let head = self.parser.response
         self.stats.responseStartedAt = now
         if let backend = self.backend { pool.recordOutcome(status: head.status, backend: backend, of: self, now: now) }
@@ -58,7 +53,11 @@ extension Exchange {
             self.stateMachine.upstreamDetached()
         }
         self.releaseBackends()
-        self.writeToClient(LocalResponse(replacing: head.status, headerLines: headerLines, for: self))
+    }
+
+    /// Ends the exchange with an error page for a backend's status, keeping the headers in `headerLines`.
+    func respondWithErrorPage(for status: Int, keeping headerLines: [UInt8], now: UInt64) {
+        self.writeToClient(LocalResponse(replacing: status, headerLines: headerLines, for: self))
         self.finish(nil, now: now)
     }
 }

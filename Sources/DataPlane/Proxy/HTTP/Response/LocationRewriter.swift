@@ -15,6 +15,7 @@ enum LocationRewriter {
         of exchange: Exchange,
         _ rewrite: ResponseURLRewrite,
         _ rawHead: UnsafeRawBufferPointer,
+        from origin: Endpoint?,
         pool: PerLoopPoolState
     ) -> [UInt8]? {
         let parser = exchange.parser
@@ -24,8 +25,8 @@ enum LocationRewriter {
         else { return nil }
         var context = ResponseURLRewrite.RequestContext()
         context.changes = exchange.requestChanges
-        if exchange.routeSettings?.usesBackendHost == true, let backend = exchange.backend {
-            context.changes = context.changes?.withHost(BackendHost.value(of: backend, in: pool))
+        if exchange.routeSettings?.usesBackendHost == true, let origin {
+            context.changes = context.changes?.withHost(BackendHost.value(of: origin, in: pool))
         }
         context.clientUsesTLS = exchange.connection.client.isSecure
         context.backendUsesTLS = pool.shared.tls != nil
@@ -37,7 +38,7 @@ enum LocationRewriter {
             HeaderLines.joinedValues(of: "x-forwarded-port", in: $0)
         }
         context.listenerPort = port.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
-        context.backendPort = exchange.backend?.shared.endpoint.port
+        context.backendPort = origin?.port
         guard let head = rewrite.rewriteHead(rawHead, for: context) else { return nil }
         let limits = HeadLimits(headerSize: head.count + 1, headerCount: ResponseReader.headLimits.headerCount)
         let outcome = head.withUnsafeBytes {

@@ -26,6 +26,8 @@ final class ResponseBuffer {
     /// The exchange, until the buffer is discarded.
     private var exchange: Exchange?
     private let pool: PerLoopPoolState
+    /// The observer of the response, which may ask for buffering where the pool does not.
+    private let observer: (any ResponseObserver)?
     private var blocks: CircularBuffer<ByteBuffer> = []
     /// Finds the end of the body in the incoming bytes.
     private var scanner: BodyReader
@@ -42,14 +44,17 @@ final class ResponseBuffer {
         let partialLine: ByteBuffer? = exchange.attempt?.unparsedBytes.take()
         self.exchange = exchange
         self.pool = pool
+        self.observer = exchange.extras?.responseObserver
         self.scanner = exchange.responseBodyReader
         (self.unscanned, self.unforwarded) = (partialLine, partialLine)
     }
 
-    /// Starts or continues buffering, if the pool asks for it, after a backend read that the client cannot keep up with.
+    /// Starts or continues buffering, if it is wanted, after a backend read that the client cannot keep up with.
     static func readAhead(of exchange: Exchange) {
-        guard let pool = exchange.pool, pool.settings.buffersResponses, exchange.stateMachine.request == .complete,
-            exchange.stateMachine.response == .receivingBody
+        guard let pool = exchange.pool, exchange.stateMachine.request == .complete,
+            exchange.stateMachine.response == .receivingBody,
+            pool.settings.buffersResponses
+                || exchange.extras?.responseObserver?.readsAhead(hasRoom: true, FilterContext(exchange)) == true
         else { return }
         let extras: ExchangeExtras = exchange.ensureExtras()
         let buffer: ResponseBuffer = extras.responseBuffer ?? ResponseBuffer(for: exchange, in: pool)
@@ -69,7 +74,10 @@ final class ResponseBuffer {
     ///
     /// Without a reservation, any number of responses that wait for their backends could count on the same room.
     func reserveRead() -> Bool {
-        guard self.reachedLimit == nil else { return false }
+        guard let exchange = self.exchange else { return false }
+        let hasRoom: Bool = self.reachedLimit == nil
+        let isWanted: Bool = self.observer?.readsAhead(hasRoom: hasRoom, FilterContext(exchange)) == true
+        guard hasRoom, isWanted || self.pool.settings.buffersResponses else { return false }
         self.setReadReserved(true)
         return true
     }
@@ -100,6 +108,7 @@ final class ResponseBuffer {
 
     private func charge(_ bytes: Int) {
         self.pool.worker.responseBufferUsage.add(bytes, to: self.pool.shared.responseBuffers)
+        if !self.pool.settings.buffersResponses { self.observer?.countReadAhead(bytes) }
     }
 
     // MARK: The backend

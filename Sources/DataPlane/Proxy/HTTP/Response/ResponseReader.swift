@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import EventLoops
 import HTTPWire
@@ -23,6 +24,8 @@ enum ResponseReader {
         case retry(BackendFailover.Step)
         /// An error page replaces the response, keeping these header lines.
         case replaced(lines: [UInt8])
+        /// The observer has put its own response into ``ExchangeExtras/suppliedResponse``.
+        case supplied
         /// The backend's response is valid but must not be forwarded, such as a 2xx that ignores an HTTP/2 client's WebSocket upgrade.
         case unusable(LocalResponseReason)
         /// The response is malformed even under lenient parsing.
@@ -38,9 +41,10 @@ enum ResponseReader {
         case invalid(InvalidResponseError)
     }
 
-    private enum HeadDisposition {
+    enum HeadDisposition {
         /// An interim or final response head was written for the client.
         case written
+        case supplied
         case replaced(lines: [UInt8])
         case unusable(LocalResponseReason)
         case invalid(InvalidResponseError)
@@ -108,15 +112,17 @@ enum ResponseReader {
             }
             let used =
                 if let normalized {
-                    normalized.withUnsafeBytes { self.processHead(exchange, $0, pool: pool, into: &output, now: now) }
+                    normalized.withUnsafeBytes { self.receiveHead(exchange, $0, pool: pool, into: &output, now: now) }
                 } else {
                     bytes.withUnsafeReadableBytes {
-                        self.processHead(exchange, $0, pool: pool, into: &output, now: now)
+                        self.receiveHead(exchange, $0, pool: pool, into: &output, now: now)
                     }
                 }
             bytes.moveReaderIndex(forwardBy: length)
             switch used {
-            case .written: if exchange.stateMachine.response == .pending { exchange.setDeadline(now: now) }
+            case .written where exchange.stateMachine.response == .pending: exchange.setDeadline(now: now)
+            case .written: exchange.extras?.responseObserver?.onBody(bytes, FilterContext(exchange))
+            case .supplied: return .supplied
             case .replaced(let lines): return .replaced(lines: lines)
             case .unusable(let reason): return .unusable(reason)
             case .invalid(let failure): return .invalid(failure)
@@ -152,27 +158,55 @@ enum ResponseReader {
         }
     }
 
-    /// Rewrites the head parsed from `rawHead` for the client.
-    private static func processHead(
+    /// Handles the backend's head that was parsed from `rawHead`.
+    private static func receiveHead(
         _ exchange: Exchange,
         _ rawHead: UnsafeRawBufferPointer,
         pool: PerLoopPoolState,
         into output: inout ByteBuffer,
         now: UInt64
     ) -> HeadDisposition {
-        let rules = exchange.responsePolicy
-        let status = exchange.parser.response.status
+        let status: Int = exchange.parser.response.status
         if status == 401 || status == 407, let upstream = exchange.upstream,
             exchange.parser.offersNTLMOrNegotiateAuth(in: rawHead)
         {
             exchange.connection.pin(upstream)
         }
+        if let extras = exchange.extras, status >= 200,
+            let response = extras.responseObserver?.onHead(rawHead, FilterContext(exchange))
+        {
+            extras.suppliedResponse = response
+            return .supplied
+        }
+        return self.processHead(
+            exchange,
+            rawHead,
+            from: exchange.backend?.shared.endpoint,
+            pool: pool,
+            into: &output,
+            now: now
+        )
+    }
+
+    /// Rewrites the head parsed from `rawHead` for the client.
+    @inline(__always)
+    static func processHead(
+        _ exchange: Exchange,
+        _ rawHead: UnsafeRawBufferPointer,
+        from origin: @autoclosure () -> Endpoint?,
+        pool: PerLoopPoolState,
+        into output: inout ByteBuffer,
+        now: UInt64
+    ) -> HeadDisposition {
+        let rules = exchange.responsePolicy
+        let status = exchange.parser.response.status
         let isRedirect = 301...303 ~= status || 307...308 ~= status
         if isRedirect || rules?.urlRewrite != nil,
             let head = LocationRewriter.rewrittenHead(
                 of: exchange,
                 rules?.urlRewrite ?? LocationRewriter.defaultRewrite,
                 rawHead,
+                from: origin(),
                 pool: pool
             )
         {
@@ -239,11 +273,11 @@ enum ResponseReader {
         now: UInt64
     ) {
         exchange.stats.status = head.status
-        exchange.stats.backendStatus = head.status
         exchange.stats.responseStartedAt = now
         exchange.responseBodyReader = BodyReader(head.framing)
         if head.framing == .chunked { self.configureTrailerForwarding(of: exchange, rawHead) }
-        if let backend = exchange.backend {
+        if !exchange.stats.isSupplied, let backend = exchange.backend {
+            exchange.stats.backendStatus = head.status
             pool.recordOutcome(status: head.status, backend: backend, of: exchange, now: now)
         }
         if let extras = exchange.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }

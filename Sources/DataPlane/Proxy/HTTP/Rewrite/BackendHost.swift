@@ -7,8 +7,8 @@ import NIOCore
 /// Implements `rewrite: {host: "${backend_host}"}`, which can be expanded only once a backend is chosen.
 enum BackendHost {
     /// The backend's configured host, with its port unless that is the scheme's default.
-    static func value(of backend: PerLoopBackendState, in pool: PerLoopPoolState) -> String {
-        let host: String = backend.shared.endpoint.hostHeader
+    static func value(of endpoint: Endpoint, in pool: PerLoopPoolState) -> String {
+        let host: String = endpoint.hostHeader
         let defaultPort: String = pool.shared.tls == nil ? ":80" : ":443"
         return host.hasSuffix(defaultPort) ? String(host.dropLast(defaultPort.count)) : host
     }
@@ -20,7 +20,7 @@ enum BackendHost {
             guard let line = HeaderLines(bytes).first(where: { $0.isNamed("host") }) else { return head }
             var changed: ByteBuffer = pool.worker.buffers.take()
             changed.writeBytes(bytes[..<line.range.lowerBound])
-            changed.writeString("Host: \(self.value(of: backend, in: pool))\r\n")
+            changed.writeString("Host: \(self.value(of: backend.shared.endpoint, in: pool))\r\n")
             changed.writeBytes(bytes[line.range.upperBound...])
             return changed
         }

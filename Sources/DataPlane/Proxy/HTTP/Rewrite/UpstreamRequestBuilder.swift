@@ -62,10 +62,7 @@ enum UpstreamRequestBuilder {
         if exchange.parser.request.framing == .chunked {
             self.configureTrailerForwarding(of: exchange, rawHead, for: pool)
         }
-        if let plan = RetryHandler.policy(for: exchange, pool), exchange.dryRun == nil {
-            exchange.stateMachine.apply(plan.rules)
-            pool.shared.retryBudget.requestBegan(now: exchange.stats.startedAt)
-        }
+        if let plan = RetryHandler.policy(for: exchange, pool) { exchange.stateMachine.apply(plan.rules) }
         if !exchange.filterStates.activeStates.isEmpty { self.notifyFilters(of: exchange, rawHead) }
         return .pool(forwarding)
     }

@@ -48,8 +48,11 @@ enum UpstreamProxyProtocol {
     /// Returns the real client's address (port 0 if unknown) and the destination that it or its proxy connected to.
     static func addresses(of client: ClientConnection) -> ProxyProtocolHeader.AddressPair? {
         var local = client.stream?.connection.localEndpoint ?? client.connection?.localEndpoint
+        if client.isBackground { local = (client.connection as? BackgroundConnection)?.destination }
         // A closed socket has no address, but a header without a destination could not name the client either.
-        if local == nil, client.isDetached { local = ProxyProtocolHeader.AddressAndPort(IPAddress(v4: 0), port: 0) }
+        if local == nil, client.isDetached || client.isDisconnected {
+            local = ProxyProtocolHeader.AddressAndPort(IPAddress(v4: 0), port: 0)
+        }
         let destination = client.proxiedClient?.proxyHeader?.endpoints?.destination ?? local
         guard let address = client.client.address, let destination else { return nil }
         return ProxyProtocolHeader.AddressPair(

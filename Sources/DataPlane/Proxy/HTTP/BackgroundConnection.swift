@@ -1,0 +1,81 @@
+import Backends
+import EventLoops
+import HTTPWire
+import NIOCore
+import Routing
+
+/// Carries an exchange that has no client, and runs only for its ``ResponseObserver``.
+///
+/// The worker's registry keeps its ``ClientConnection`` alive like any other, so `Exchange.connection` stays valid. It
+/// counts against no client limit, and appears neither in the access log nor among the requests.
+final class BackgroundConnection: DiscardingConnection {
+    static let maxPerLoop: Int = 128
+    /// How often the observer is asked whether it still wants a response that makes no progress.
+    private static let checkInterval: TimeAmount = .seconds(1)
+
+    /// The address that the original client connected to, for PROXY headers.
+    let destination: ProxyProtocolHeader.AddressAndPort?
+
+    /// Opens a connection in a client's name; nil if the event loop has too many, or the node is stopping.
+    fileprivate init?(replacing original: ClientConnection) {
+        let worker: Worker = original.worker
+        guard worker.clients.backgroundCount < Self.maxPerLoop, !worker.isDraining, !worker.isStopped else {
+            return nil
+        }
+        self.destination = UpstreamProxyProtocol.addresses(of: original)?.destination
+        let client: ClientConnection = ClientConnection(worker: worker, listener: original.listener)
+        super.init(for: client)
+        (client.client, client.clientAddressString) = (original.client, original.clientAddressString)
+        (client.connection, client.isBackground) = (self, true)
+        worker.clients.add(client)
+        worker.clients.backgroundCount += 1
+        self.scheduleCheck()
+    }
+
+    override func didEnd() { self.client.worker.clients.backgroundCount -= 1 }
+
+    private func scheduleCheck() {
+        _ = self.client.worker.eventLoop.assumeIsolated().scheduleTask(in: Self.checkInterval) {
+            guard let exchange = self.client.exchange else { return }
+            if exchange.isWantedWithoutClient { self.scheduleCheck() } else { self.client.abort(.clientGone) }
+        }
+    }
+}
+
+extension Exchange {
+    var isWantedWithoutClient: Bool { self.extras?.responseObserver?.outlivesClient(FilterContext(self)) == true }
+
+    /// Ends the request for a client that has left, and goes on with the attempt if the observer wants it.
+    ///
+    /// - Returns: False, with nothing changed, if the exchange must end instead.
+    func moveToBackground(now: UInt64) -> Bool {
+        let original: ClientConnection = self.connection
+        guard !original.isBackground, self.attempt != nil, self.isWantedWithoutClient, let extras = self.extras,
+            let background = BackgroundConnection(replacing: original)?.client
+        else { return false }
+        extras.releaseClientResources()
+        self.recordEnd(.clientGone, extras, trace: self.finishSpan(.clientGone), now: now)
+        original.moveExchange(to: background)
+        self.stateMachine.clientLeft()
+        // An attempt that is still connecting has a separate timer.
+        if self.stateMachine.upstream != .connecting { self.setDeadline(now: now) }
+        self.worker.eventLoop.assumeIsolated().execute { background.writabilityChanged(true) }
+        return true
+    }
+
+    /// Sends a prepared GET to this request's pool, with its route's settings, for an observer alone.
+    ///
+    /// - Returns: False if it cannot start now, in which case the observer gets no event.
+    func sendInBackground(_ head: ByteBuffer, for observer: any ResponseObserver) -> Bool {
+        guard let pool = self.pool, let background = BackgroundConnection(replacing: self.connection)?.client else {
+            return false
+        }
+        let now: UInt64 = self.worker.now
+        let exchange: Exchange = background.acquireExchange(now: now)
+        exchange.begin(head, like: self, now: now)
+        exchange.ensureExtras().responseObserver = observer
+        if let timeout = self.routeSettings?.requestTimeout { RequestTimer.start(for: exchange, timeout: timeout) }
+        exchange.dispatch(to: pool, now: now)
+        return true
+    }
+}
