@@ -12,7 +12,9 @@ struct FilterIsolationTests {
     @Test("no core file names a filter or its feature")
     func coreNamesNoFilter() {
         let types = Set(filters.flatMap { LayoutTests.types(atTopOf: $0.swift) })
-        let features = ["acme", "bans", "ratelimit", "cors", "authentic", "oidc", "staticfile", "mirror", "compress"]
+        let features = [
+            "acme", "bans", "ratelimit", "cors", "authentic", "oidc", "staticfile", "mirror", "compress", "cache",
+        ]
         #expect(types.contains("CORSFilter") && !core.isEmpty)
         for file in core {
             let names = Self.identifiers(in: file).filter { name in

@@ -12,6 +12,11 @@ package struct Pool: Sendable, Equatable {
     package var backends: [Backend] = []
     /// The container or Kubernetes object that defines the pool, such as `container shop-web-1`; nil for a static pool.
     package var origin: String?
+    /// The namespace of the Kubernetes object that defines the pool, if any.
+    package var namespace: Substring? {
+        guard let origin, let slash = origin.firstIndex(of: "/") else { return nil }
+        return origin[..<slash].split(separator: " ").last
+    }
     /// Whether the pool comes from a cluster-wide configuration rollout rather than the node's own file.
     package var isFromRollout = false
     /// External backend lists that change at run time.

@@ -69,6 +69,7 @@ struct ProxyService: Service {
                 }
             }
             group.addTask { await self.runPeriodically(Self.spanExportInterval) { self.proxy.exportSpans() } }
+            group.addTask { await self.runPeriodically(.seconds(1)) { await self.proxy.sweepCache() } }
             group.addTask {
                 await self.runPeriodically(Self.failedRequestLogInterval) { await self.proxy.failureLogger.flush() }
             }

@@ -17,7 +17,7 @@ package struct PoolReport: Sendable, Equatable {
     package var traffic = TrafficStats()
     /// The chosen backend; nil without `single_active`.
     package var active: ActiveBackendReport?
-    /// Nil if no route caches the responses of this pool.
+    /// Nil until the pool has had a request on a caching route.
     package var cacheRequests: CacheRequestCounts?
 
     // MARK: Local node only
@@ -60,6 +60,8 @@ package struct PoolReport: Sendable, Equatable {
     package var droppedMirrorRequests = 0
     /// The number of retries that the pool's retry budget or retry limit prevented.
     package var retriesRejected = 0
+    /// The requests that got a stale response from the cache because the backends were failing.
+    package var hiddenFailures: Int = 0
     /// The bytes that `response_buffering` holds for slow clients; nil without that setting.
     package var responseBufferBytes: Int?
     /// The responses that reached a limit of `response_buffering`, by that limit; empty without the setting.

@@ -198,6 +198,7 @@ package final class ProxyServer: Sendable {
         self.overloadMonitor = OverloadMonitor(
             configuration.node,
             workers: workers,
+            cache: self.listenerResources.cache,
             cluster: clusterBridge,
             logger: logger
         )

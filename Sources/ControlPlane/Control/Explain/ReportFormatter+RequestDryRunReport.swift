@@ -19,6 +19,7 @@ extension ReportFormatter {
             ("filters", explanation.filters.map { "\($0.name): \($0.result)" }),
             ("outcome", [outcomeDescription(of: explanation) + (explanation.reason.map { " (\($0))" } ?? "")]),
             ("location", explanation.location.map { [$0] } ?? []),
+            ("cache key", explanation.cacheKey ?? []),
             ("sticky", explanation.stickyBackend.map { ["backend \($0)"] } ?? []),
             ("queue", explanation.queuePriority.map { ["queue_priority: \($0)"] } ?? []),
             ("timeouts", timeouts),

@@ -22,7 +22,8 @@ extension CanaryHealthMetrics {
             var counted = Self.outcomes(byStatus: pool.responsesByStatus)
             let reasons = pool.errorsByReason.filter { Self.serverErrorReasonNames.contains($0.key) }
             // Also count failures by error reason, since aborted responses and failed layer 4 connections have no 5xx status.
-            counted.failures = max(counted.failures, reasons.values.reduce(0, +))
+            counted.failures = max(counted.failures, reasons.values.reduce(0, +)) + pool.hiddenFailures
+            if pool.hiddenFailures > 0 { counted.errorCountsByReason["stale response"] = pool.hiddenFailures }
             counted.errorCountsByReason.merge(reasons, uniquingKeysWith: +)
             for (bound, count) in zip(pool.requestDurations.bounds + [.infinity], pool.requestDurations.counts) {
                 counted.durationBucketCounts[

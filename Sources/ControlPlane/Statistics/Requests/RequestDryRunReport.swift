@@ -77,6 +77,8 @@ package struct RequestDryRunReport: Codable, Sendable {
     package var queuePriority: String?
     /// The backend that `sticky.table` remembers for the key, or else the one that the key would get.
     package var stickyBackend: String?
+    /// The parts of the cache key besides the listener and the route; nil if the request does not use the cache.
+    package var cacheKey: [String]?
     /// The request line and headers that a backend would receive.
     package var request: [String]?
     /// The timeouts of a forwarded request or connection in seconds, by configuration key.
@@ -92,6 +94,7 @@ package struct RequestDryRunReport: Codable, Sendable {
         case listener, client, route, filters, outcome, pool, request, timeouts, status, location, reason, notes
         case queuePriority = "queue_priority"
         case stickyBackend = "sticky_backend"
+        case cacheKey = "cache_key"
         case skippedRoutes = "skipped_routes"
         case skippedRouteCount = "skipped_route_count"
     }

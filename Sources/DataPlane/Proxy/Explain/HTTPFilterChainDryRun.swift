@@ -13,7 +13,7 @@ struct HTTPFilterChainDryRun {
     mutating func run(_ filter: any HTTPFilter, _ request: RequestView, _ context: FilterContext) -> FilterResult {
         switch filter {
         case let limit as IdentityAwareLimitFilter: return self.run(limit.filter, request, context)
-        case is PostAuthLimitsFilter, is MisdirectedRequestFilter: return .next
+        case is PostAuthLimitsFilter, is MisdirectedRequestFilter, is InvalidationFilter: return .next
         case let filter as AddressBanFilter:
             guard filter.banEnforcer.rejectsConnection(request.client.address) else { return .next }
             return self.record(filterName: "bans", .reject(RequestRejection(.banned)))
@@ -24,6 +24,7 @@ struct HTTPFilterChainDryRun {
             return self.record(filterName: "ACME challenge", filter.onRequest(request, context))
         case is CORSPreflightFilter: return self.record(filterName: "cors", filter.onRequest(request, context))
         case is CompressionFilter: return self.record(filterName: "compression", filter.onRequest(request, context))
+        case is CacheFilter: return filter.onRequest(request, context)
         case is StaticFileFilter:
             self.results.append(.init(name: "files", result: "looks up the requested file"))
             return filter.onRequest(request, context)

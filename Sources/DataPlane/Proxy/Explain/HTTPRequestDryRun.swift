@@ -2,6 +2,7 @@ import ApusConfiguration
 import Backends
 import Balancing
 import Base
+import Caching
 import EventLoops
 import HTTPWire
 import NIOCore
@@ -128,6 +129,7 @@ final class HTTPRequestDryRun {
             let priority: QueuePriority = exchange.pickContext.priority
             if priority != .normal { self.explanation.queuePriority = priority.name }
             self.explanation.request = exchange.requestHead.map(self.redactedLines(of:))
+            self.explainCache(of: exchange)
         case .response(let response, _):
             self.explanation.reason = self.explanation.reason ?? exchange.extras?.errorDetail?.violatedRule
             self.respond(LocalResponse(response, for: exchange))
@@ -166,6 +168,14 @@ final class HTTPRequestDryRun {
         case .failed: .unrouted(.malformedBody)
         case .complete, .tooLong:
             RequestBodyBasedRouting.destination(of: exchange, using: inspector, isBodyComplete: progress == .complete)
+        }
+    }
+
+    private func explainCache(of exchange: Exchange) {
+        if let lookup = exchange.filterStates.dispatcher as? CacheLookup {
+            self.explanation.cacheKey = self.redactedLines(of: ByteBuffer(bytes: lookup.key))
+        } else if let detail = exchange.stats.filterFields.cacheDetail {
+            self.explanation.notes.append("the request bypasses the cache: \(detail.rawValue)")
         }
     }
 

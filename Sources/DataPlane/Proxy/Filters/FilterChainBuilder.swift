@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Caching
 import ClientLimits
 import HTTPWire
 import Routing
@@ -36,6 +37,7 @@ struct FilterChainBuilder {
             resources.nodeRequestCounter.map(MaxConcurrentRequestsFilter.init),
             listener.tls == nil ? nil : MisdirectedRequestFilter(),
             routes.oidcAuthenticators.map(OIDCEndpointFilter.init),
+            resources.cache.flatMap { resources.hasCachedRoute || !$0.routes.isEmpty ? InvalidationFilter($0) : nil },
         ]
         return FilterChain(filters)
     }
@@ -69,7 +71,10 @@ struct FilterChainBuilder {
             // Limits that are keyed by the user's identity run here, including the listener's.
             defersLimits ? PostAuthLimitsFilter() : nil,
         ]
-        for share in [actions] + actions.splitTargetActions {
+        for (share, shareRoute) in zip([actions] + actions.splitTargetActions, [route] + route.splitTargetRoutes) {
+            // The route authenticates and matches the requests of all its destinations.
+            var effective: Route = shareRoute
+            if share !== actions { (effective.match, effective.authentication) = (route.match, route.authentication) }
             let contentFilters: [(any HTTPFilter)?] = [
                 // The compression filter must precede the static file filter so that files are compressed. It also
                 // restores the backend's ETags in conditional headers, which must happen before the request is
@@ -77,6 +82,7 @@ struct FilterChainBuilder {
                 CompressionFilter(share.settings.responseSettings),
                 StaticFileFilter(share),
                 share.mirror.map(MirrorFilter.init),
+                self.resources.cache.flatMap { CacheFilter(effective, of: self.listener, cache: $0) },
             ]
             chains[share] = FilterChain(filters + contentFilters)
         }

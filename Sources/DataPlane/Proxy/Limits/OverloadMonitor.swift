@@ -40,12 +40,19 @@ package final class OverloadMonitor: Sendable {
     private let rejectedClients = NIOLockedValueBox(RejectedClientLog())
     private let clusterBridge: DataPlaneClusterBridge
     private let workers: [Worker]
+    private let cache: ResponseCache
     private let activity: ActivityFilter = ActivityFilter()
     private let logger: Logger
 
     /// Computes the node's limits and applies them to the workers.
-    init(_ node: Configuration.NodeSettings, workers: [Worker], cluster: DataPlaneClusterBridge, logger: Logger) {
-        (self.workers, self.clusterBridge, self.logger) = (workers, cluster, logger)
+    init(
+        _ node: Configuration.NodeSettings,
+        workers: [Worker],
+        cache: ResponseCache,
+        cluster: DataPlaneClusterBridge,
+        logger: Logger
+    ) {
+        (self.workers, self.cache, self.clusterBridge, self.logger) = (workers, cache, cluster, logger)
         self.memoryGuard = MemoryGuard(logger: logger)
         let capacity = Self.initialCapacity(node, eventLoopCount: workers.count)
         let connectionCounter = NonBlockingSemaphore(limit: capacity.connectionLimit.currentLimit)
@@ -67,12 +74,14 @@ package final class OverloadMonitor: Sendable {
             self.optionalMemory.register(worker.responseBufferUsage)
             self.optionalMemory.register(worker.replayBufferUsage) { RequestReplay.reclaim(on: $0) }
         }
+        self.optionalMemory.register(cache.budget) { _ in cache.reclaim() }
         _ = self.applyMemoryLimit(node.maxMemoryBytes ?? ProcessLimits.memoryLimit.bytes)
     }
 
     /// Derives the buffer budgets from the node's memory limit, which can change with its cgroup, and its current use.
     private func applyMemoryLimit(_ bytes: Int) -> MemoryUsage {
         self.memoryGuard.setLimit(bytes)
+        self.cache.setMemoryLimit(bytes)
         if let worker = self.workers.first {
             worker.requestBufferUsage.setLimit(min(bytes / 8, Self.maxRequestBufferBytesPerLoop * self.workers.count))
             worker.responseBufferUsage.setLimit(bytes / 4)

@@ -87,6 +87,9 @@ struct ListenerSettings: Sendable {
         /// The node's ban table and the exempt address ranges.
         var bans: (banTable: BanTable, excepted: [AddressRange])?
         var oidcSessions: OIDCSessionRegistry?
+        var cache: ResponseCache?
+        /// Whether a route in the configuration file caches, possibly on a listener that is compiled later.
+        var hasCachedRoute: Bool = false
     }
 
     /// Compiles a listener's settings, and throws if a route is invalid.

@@ -3,6 +3,7 @@ import Backends
 import Certificates
 import ClientLimits
 import NIOConcurrencyHelpers
+import Routing
 
 /// The limits, tables and caches that all listeners share and that outlive a reload.
 final class NodeWideListenerResources: Sendable {
@@ -12,6 +13,9 @@ final class NodeWideListenerResources: Sendable {
     let clientConnectionCounts = ClientConnectionCounts()
     let bans: BanTable
     let oidcSessions: OIDCSessionRegistry
+    let cache: ResponseCache
+    /// Whether the configuration being compiled caches responses.
+    private let hasCachedRoute: NIOLockedValueBox<Bool> = NIOLockedValueBox(false)
     /// The addresses exempt from bans in the configuration being compiled.
     private let banExemptions = NIOLockedValueBox<[AddressRange]>([])
     /// The cache of verified passwords and tokens, kept across reloads.
@@ -29,6 +33,7 @@ final class NodeWideListenerResources: Sendable {
 
     init(_ node: Configuration.NodeSettings, name: String, oidcSessions: OIDCSessionRegistry) {
         (self.bans, self.oidcSessions) = (BanTable(nodeName: name), oidcSessions)
+        self.cache = ResponseCache(capacity: node.cacheMemory)
         self.inFlightRequestSemaphore = node.maxRequests.map { NonBlockingSemaphore(limit: $0) }
     }
 
@@ -37,6 +42,10 @@ final class NodeWideListenerResources: Sendable {
         try self.mapLoader.loadMaps(configuration)
         try self.oidcSessions.loadCookieEncryptionKeys(for: configuration)
         self.banExemptions.withLockedValue { $0 = configuration.banExemptions }
+        let caches: Bool = configuration.listeners.contains { listener in
+            listener.routes.contains { $0.isCached(under: listener.responseSettings) }
+        }
+        self.hasCachedRoute.withLockedValue { $0 = caches }
     }
 
     /// Returns the node-wide limits and caches that all listeners share.
@@ -50,7 +59,9 @@ final class NodeWideListenerResources: Sendable {
             issuedCertificates: self.issuedCertificates,
             maps: self.mapLoader.currentMaps,
             bans: (self.bans, self.banExemptions.withLockedValue { $0 }),
-            oidcSessions: self.oidcSessions
+            oidcSessions: self.oidcSessions,
+            cache: self.cache,
+            hasCachedRoute: self.hasCachedRoute.withLockedValue { $0 }
         )
     }
 

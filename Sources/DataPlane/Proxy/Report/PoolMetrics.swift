@@ -29,6 +29,9 @@ struct PoolMetrics: Sendable {
     var retriesRefused: UInt64 = 0
     /// The number of responses that exceeded each ``ResponseBuffer/Limit``.
     var responseBufferOverflows: SparseCounts = SparseCounts()
+    var cacheRequests: CacheRequestCounts = CacheRequestCounts()
+    /// The requests that got a stale response because the backends were failing.
+    var hiddenFailures: UInt64 = 0
 
     /// Counts a response; codes outside 100 to 999 do not occur.
     mutating func countResponse(status: Int) {
@@ -61,6 +64,8 @@ struct PoolMetrics: Sendable {
         self.droppedMirrorRequests &+= other.droppedMirrorRequests
         self.retriesRefused &+= other.retriesRefused
         self.responseBufferOverflows.merge(other.responseBufferOverflows)
+        self.cacheRequests.add(other.cacheRequests)
+        self.hiddenFailures &+= other.hiddenFailures
     }
 }
 
@@ -122,6 +127,8 @@ extension PoolReport {
         self.mirroredRequests = Int(clamping: metrics.mirroredRequests)
         self.droppedMirrorRequests = Int(clamping: metrics.droppedMirrorRequests)
         self.retriesRejected = Int(clamping: metrics.retriesRefused)
+        if metrics.cacheRequests != CacheRequestCounts() { self.cacheRequests = metrics.cacheRequests }
+        self.hiddenFailures = Int(clamping: metrics.hiddenFailures)
         for limit in ResponseBuffer.Limit.allCases where self.responseBufferBytes != nil {
             let count: UInt64? = metrics.responseBufferOverflows.entries.first { $0.number == limit.rawValue }?.count
             self.responseBufferOverflows[limit.name] = Int(clamping: count ?? 0)

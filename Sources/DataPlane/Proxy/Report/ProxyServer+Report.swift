@@ -112,6 +112,7 @@ extension ProxyServer {
             }
         }
         report.inFlight = counts.inFlightCount
+        report.cache = self.listenerResources.cache.report
         report.addLocalResponsesToTraffic()
         let (losses, spans) = (self.accessLogs.lossCounters.totals, self.spanExporter.counts)
         report.accessLogDroppedBytes = Int(clamping: losses.droppedBytes)

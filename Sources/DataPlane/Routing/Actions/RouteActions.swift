@@ -66,6 +66,14 @@ package final class RouteActions: Sendable {
 }
 
 extension Route {
+    /// Whether the route caches its backends' responses, given the settings of its listener.
+    package func isCached(under listener: ResponseSettings) -> Bool {
+        switch self.target {
+        case .pool, .split, .named: (self.responseSettings.cache ?? listener.cache)?.isEnabled == true
+        case .redirect, .respond: false
+        }
+    }
+
     /// The pool index if the route only forwards to a pool; otherwise nil.
     package var poolIndexIfOnlyForwarding: Int? {
         guard case .pool(let pool) = self.target, self == Route(match: self.match, pool: pool) else { return nil }

@@ -14,7 +14,7 @@ package struct RouteSettingsCache {
     }
 
     /// The listener's response settings.
-    private let listenerResponseSettings: ResponseSettings
+    let listenerResponseSettings: ResponseSettings
     private let pageCache: ErrorPageCache
     /// The most recently compiled route for each cache key, with its compiled settings.
     private var compiledRoutesByKey: [Key: (route: Route, prepared: CompiledSettings)] = [:]

@@ -30,7 +30,9 @@ package final class CompiledRouteGroup: Sendable {
             let (route, location) = (
                 routes[index].strippingPathOverrideHeaders, RouteTablePosition(groupIndex: group, indexInGroup: index)
             )
-            if let pool = route.poolIndexIfOnlyForwarding {
+            if let pool = route.poolIndexIfOnlyForwarding,
+                !route.isCached(under: settingsCache.listenerResponseSettings)
+            {
                 return try CompiledRoute(route, at: location, target: .pool(pool), attributes: &attributes)
             }
             let shares = try route.splitTargetRoutes.map(\.strippingPathOverrideHeaders).map {

@@ -1,0 +1,229 @@
+import ApusConfiguration
+import Backends
+import Base
+import Caching
+import HTTPWire
+import NIOCore
+import Routing
+import Statistics
+
+/// Runs one fetch: stores the backend's response if the rules allow it, and ends the fetch exactly once.
+final class CacheFill: ResponseObserver {
+    private struct Download {
+        let status: Int
+        let head: [UInt8]
+        let terms: StorageRules.Terms
+        let body: BodyCollector
+        let startedAt: UInt64
+    }
+
+    private enum State {
+        case awaitingHead
+        case downloading(Download)
+        case ended
+    }
+
+    /// The time after which a body of unknown length counts as a stream, in nanoseconds.
+    private static let maxStreamTime: UInt64 = 30_000_000_000
+    /// The statuses that depend on the range or the preconditions of one request.
+    private static let conditionalStatuses: Set<Int> = [206, 304, 412, 416]
+
+    var hasClient: Bool = false
+    private var isRefresh: Bool = false
+    private var state: State = .awaitingHead
+    private let fetch: CacheFetch
+    private let responder: CacheResponder
+    private let url: RequestURL
+    private let filter: CacheFilter
+    private lazy var readAhead: MemoryCharge = MemoryCharge(self.filter.store.memory)
+
+    init(_ fetch: CacheFetch, for responder: CacheResponder, url: RequestURL, filter: CacheFilter) {
+        (self.fetch, self.responder, self.url, self.filter) = (fetch, responder, url, filter)
+    }
+
+    // MARK: Starting
+
+    /// Runs the fetch as part of the client's exchange.
+    func observe(_ context: FilterContext) {
+        self.hasClient = true
+        if self.fetch.kind != .unchanged, self.fetch.expired != nil || self.responder.traits.hasValidators {
+            context.upstreamHead = self.fetchHead
+        }
+        context.observeResponse(with: self)
+    }
+
+    /// Runs the fetch in the background.
+    func refresh(_ context: FilterContext) {
+        self.isRefresh = true
+        if !context.sendInBackground(self.fetchHead, for: self) { self.end(.abandoned, nil, context) }
+    }
+
+    private var fetchHead: ByteBuffer {
+        let stored: [UInt8] = self.fetch.expired?.response.head ?? []
+        return ByteBuffer(
+            bytes: self.responder.request.withUnsafeReadableBytes { CacheHeads.fetching($0, validating: stored) }
+        )
+    }
+
+    // MARK: The response
+
+    func onHead(_ head: UnsafeRawBufferPointer, _ context: FilterContext) -> SuppliedResponse? {
+        guard case .awaitingHead = self.state else { return nil }
+        let (parsed, now): (ResponseHead, UInt64) = (context.worker.parser.response, context.worker.now)
+        let isFailure: Bool = StorageRules.isFailure(parsed.status)
+        if parsed.status == 304, self.fetch.kind != .unchanged, let expired = self.fetch.expired {
+            return self.revalidate(expired.response, with: head, context)
+        }
+        if isFailure, self.filter.store.fallback(for: self.fetch, now: now) != nil { return self.fail(context) }
+        guard context.method == .get, !Self.conditionalStatuses.contains(parsed.status) else {
+            self.end(.abandoned, context.method == .get ? .status : .method, context)
+            return nil
+        }
+        do throws(CacheDetail) {
+            let terms: StorageRules.Terms = try self.terms(status: parsed.status, head: head, context)
+            let shared: [UInt8] = CacheHeads.shared(head, date: context.worker.httpDate())
+            let body: BodyCollector = try BodyCollector(parsed.framing, headBytes: shared.count, in: self.filter.store)
+            self.state = .downloading(
+                Download(status: parsed.status, head: shared, terms: terms, body: body, startedAt: now)
+            )
+        } catch {
+            self.end(isFailure ? .failed : .unshareable, error, context)
+        }
+        return nil
+    }
+
+    func onBody(_ bytes: ByteBuffer, _ context: FilterContext) {
+        guard case .downloading(let download) = self.state else { return }
+        do throws(CacheDetail) {
+            if self.isStream(after: Self.maxStreamTime, context) { throw .stream }
+            if try download.body.read(bytes) { self.store(download, context) }
+        } catch {
+            self.end(.unshareable, error, context)
+        }
+    }
+
+    /// Stores the response without its body, since each hit gets the error page too.
+    func onBodyReplaced(_ context: FilterContext) {
+        if case .downloading(let download) = self.state { self.store(download, context) }
+    }
+
+    func onError(_ reason: LocalResponseReason, _ context: FilterContext) -> SuppliedResponse? {
+        guard case .awaitingHead = self.state, (502...504).contains(reason.status) else { return nil }
+        return self.fail(context)
+    }
+
+    func onEnd(_ reason: LocalResponseReason?, _ context: FilterContext) {
+        if case .ended = self.state { return }
+        let isStream: Bool = self.isStream(after: CacheFetch.maxWait, context)
+        self.end(
+            reason?.isBackendFailure == true ? .failed : isStream ? .unshareable : .abandoned,
+            .incomplete,
+            context
+        )
+    }
+
+    // MARK: Slow and departed clients
+
+    func outlivesClient(_ context: FilterContext) -> Bool {
+        if case .ended = self.state { return false }
+        if self.isRefresh { return !self.isStream(after: Self.maxStreamTime, context) }
+        if self.fetch.hasWaiters(at: context.worker.now) { return true }
+        // Nobody needs the response yet, so it must not keep a backend from other requests.
+        guard let pool = context.pool?.current, !pool.settings.abortsOnClientHalfClose,
+            pool.shared.queuedRequestCount == 0
+        else { return false }
+        guard case .downloading = self.state else {
+            return self.fetch.kind == .shared && !self.responder.traits.hasCredentials
+        }
+        return !self.isStream(after: CacheFetch.maxWait, context)
+    }
+
+    func readsAhead(hasRoom: Bool, _ context: FilterContext) -> Bool {
+        guard case .downloading = self.state else { return false }
+        if hasRoom, self.filter.store.makeRoomForFetches() { return true }
+        self.end(.unshareable, .memory, context)
+        return false
+    }
+
+    func countReadAhead(_ bytes: Int) { self.readAhead.bytes += bytes }
+
+    private func isStream(after time: UInt64, _ context: FilterContext) -> Bool {
+        guard case .downloading(let download) = self.state else { return false }
+        return !download.body.hasKnownLength && context.worker.now >= download.startedAt + time
+    }
+
+    // MARK: Ending
+
+    private func terms(status: Int, head: UnsafeRawBufferPointer, _ context: FilterContext) throws(CacheDetail)
+        -> StorageRules.Terms
+    {
+        // Another stream of the client may have authenticated the connection since the lookup.
+        if context.usesConnectionAuth { throw .connectionAuth }
+        return try self.filter.storageRules.terms(
+            status: status,
+            head: head,
+            hasCredentials: self.responder.traits.hasCredentials,
+            now: context.worker.now,
+            unixSeconds: Int(WallClock.unixSeconds)
+        )
+    }
+
+    private func revalidate(_ old: CachedResponse, with update: UnsafeRawBufferPointer, _ context: FilterContext)
+        -> SuppliedResponse?
+    {
+        let merged: [UInt8] = old.head.withUnsafeBytes { CacheHeads.updating($0, with: update) }
+        var age: Int = 0
+        var response: CachedResponse = merged.withUnsafeBytes { merged in
+            let shared: [UInt8] = CacheHeads.shared(merged, date: context.worker.httpDate())
+            let response = CachedResponse(status: old.status, sharedHead: shared, body: old.body, origin: old.origin)
+            do throws(CacheDetail) {
+                let terms: StorageRules.Terms = try self.terms(status: old.status, head: merged, context)
+                age = terms.freshness.age(at: context.worker.now)
+                self.store(response, terms, context)
+            } catch {
+                self.end(.unshareable, error, context)
+            }
+            return response
+        }
+        guard self.hasClient else { return nil }
+        let cookies: [UInt8] = HeaderLines(update).filter { $0.isNamed("set-cookie") }.flatMap { update[$0.range] }
+        response.head += cookies
+        var supplied: SuppliedResponse = self.responder.respond(with: response, age: age, as: .revalidated, context)
+        supplied.keepsSession = !cookies.isEmpty
+        return supplied
+    }
+
+    /// Ends the fetch as failed, and returns the stale response for the client, if there is one.
+    private func fail(_ context: FilterContext) -> SuppliedResponse? {
+        self.end(.failed, nil, context)
+        guard self.hasClient, let entry = self.filter.store.fallback(for: self.fetch, now: context.worker.now) else {
+            return nil
+        }
+        context.pool?.current.metrics.hiddenFailures &+= 1
+        return self.responder.respond(with: entry, as: .stale, context)
+    }
+
+    private func store(_ download: Download, _ context: FilterContext) {
+        let response: CachedResponse = CachedResponse(
+            status: download.status,
+            sharedHead: download.head,
+            body: download.body.finish(),
+            origin: context.backendEndpoint
+        )
+        self.store(response, download.terms, context)
+    }
+
+    private func store(_ response: CachedResponse, _ terms: StorageRules.Terms, _ context: FilterContext) {
+        let keys: [PurgeKey] = self.url.purgeKeys(tags: terms.tags, pool: context.pool)
+        let entry: CacheEntry = self.responder.request.withUnsafeReadableBytes {
+            CacheEntry(response, terms: terms, purgeKeys: keys, fetch: self.fetch, request: $0)
+        }
+        self.end(.complete(entry), self.filter.store.isPurged(entry) ? .purged : nil, context)
+    }
+
+    private func end(_ outcome: CacheFetch.Outcome, _ detail: CacheDetail?, _ context: FilterContext) {
+        self.state = .ended
+        context.logFields.cacheDetail = detail
+        self.filter.store.end(self.fetch, outcome, now: context.worker.now)
+    }
+}

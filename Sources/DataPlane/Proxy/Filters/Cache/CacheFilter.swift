@@ -1,0 +1,78 @@
+import ApusConfiguration
+import Base
+import Caching
+import HTTPWire
+import Routing
+
+/// Serves a route's requests from the node's cache; ``CacheLookup`` handles each request.
+final class CacheFilter: HTTPFilter {
+    let store: CacheStore
+    let identity: RouteIdentity
+    let storageRules: StorageRules
+    /// False if the route removes or replaces `Cache-Status`.
+    let addsStatus: Bool
+    private let requestRules: RequestRules
+    private let authenticates: Bool
+
+    /// Returns nil if the route does not cache.
+    init?(_ route: Route, of listener: Listener, cache: ResponseCache) {
+        guard route.isCached(under: listener.responseSettings) else { return nil }
+        let responses: ResponseSettings = route.responseSettings.inheriting(from: listener.responseSettings)
+        let changes: Route.HeaderChanges = route.responseHeaders
+        let removesCookies: Bool = changes.remove.contains("set-cookie")
+        self.store = cache.store
+        self.identity = cache.routes.identity(of: route, listener: listener.name, responses: responses)
+        self.storageRules = StorageRules(responses.cache ?? CacheSettings(), removesSetCookie: removesCookies)
+        self.addsStatus = !(changes.remove + changes.set.map(\.name)).contains { $0.lowercased() == "cache-status" }
+        self.requestRules = RequestRules(
+            route.requestHeaders,
+            identityHeaders: route.authentication?.identityHeaders ?? []
+        )
+        self.authenticates =
+            switch route.authentication {
+            case .open?, nil: false
+            default: true
+            }
+    }
+
+    func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
+        context.state(CacheLookup.self).filter = self
+        return .next
+    }
+
+    /// Appends the rest of a request's key after its ``RequestURL``, or throws the reason to bypass the cache.
+    ///
+    /// `head` is what the backend would receive.
+    func appendKey(
+        to key: inout [UInt8],
+        head: UnsafeRawBufferPointer,
+        _ request: RequestView,
+        _ context: FilterContext
+    ) throws(CacheDetail) -> RequestRules.Traits {
+        guard context.method == .get || context.method == .head else { throw .method }
+        if context.isUpgrade { throw .upgrade }
+        if context.hasUnreadBody { throw .requestBody }
+        if context.usesConnectionAuth { throw .connectionAuth }
+
+        var pool: String = context.poolName ?? ""
+        pool.withUTF8 { key.appendLine("pool", UnsafeRawBufferPointer($0)) }
+        var traits: RequestRules.Traits = self.requestRules.read(head, appendingTo: &key)
+        if traits.hasOverride { throw .overrideHeader }
+        for variable in self.requestRules.keyedVariables {
+            TemplateVariableResolver(request: request).withValue(of: variable) { value, _ in
+                // A decoded query parameter may contain line breaks.
+                key += "variable: \(value.map { Base64.encodedString(of: Array($0)) } ?? "-")\r\n".utf8
+            }
+            if request.mapEvaluator?.budget.isRouteMatchAborted == true { throw .mapLimit }
+        }
+        if self.authenticates || request.certificateIdentity?.hasCertificate == true { traits.hasCredentials = true }
+        if traits.hasCredentials { key.appendLine("credentials", UnsafeRawBufferPointer("yes")) }
+        return traits
+    }
+}
+
+extension ClientCertificateIdentity {
+    fileprivate var hasCertificate: Bool {
+        !self.certificate.isEmpty || self.certificateVariables[.verification] == "SUCCESS"
+    }
+}

@@ -1,0 +1,69 @@
+import Caching
+import EventLoops
+import HTTPWire
+import NIOCore
+import Statistics
+
+/// Turns a stored response into the response to one request, which may be conditional or ask for a range.
+struct CacheResponder {
+    /// The head that the backend would receive without a cache.
+    let request: ByteBuffer
+    let traits: RequestRules.Traits
+
+    func respond(with entry: CacheEntry, as result: CacheResult, _ context: FilterContext) -> SuppliedResponse {
+        self.respond(with: entry.response, age: entry.freshness.age(at: context.worker.now), as: result, context)
+    }
+
+    func respond(with response: CachedResponse, age: Int, as result: CacheResult, _ context: FilterContext)
+        -> SuppliedResponse
+    {
+        context.logFields.cacheResult = result
+        var head: ByteBuffer = context.worker.buffers.take()
+        var offset: Int = 0
+        response.head.withUnsafeBytes { stored in
+            switch self.evaluatePreconditions(response, stored, context) {
+            case .whole: head.writeBytes(stored)
+            case .notModified: head.writeBytes(CacheHeads.notModified(stored))
+            case .partial(let range):
+                head.writeBytes(CacheHeads.partial(stored, range, of: response.body.length))
+                offset = range.lowerBound
+            case .preconditionFailed:
+                head.writeStaticString("HTTP/1.1 412 Precondition Failed\r\nContent-Length: 0\r\n")
+            case .rangeNotSatisfiable:
+                head.writeStaticString("HTTP/1.1 416 Range Not Satisfiable\r\nContent-Length: 0\r\n")
+                head.writeString("Content-Range: bytes */\(response.body.length)\r\n")
+            }
+        }
+        head.writeStaticString("Age: ")
+        head.writeString(String(age))
+        head.writeStaticString(Self.endOfHead(for: result))
+        let body: StoredBody = unsafeDowncast(response.body, to: StoredBody.self)
+        return SuppliedResponse(head: head, body: body, offset: offset, origin: response.origin)
+    }
+
+    private static func endOfHead(for result: CacheResult) -> StaticString {
+        switch result {
+        case .hit: "\r\nCache-Status: apus; hit\r\n\r\n"
+        case .stale: "\r\nCache-Status: apus; hit; detail=stale\r\n\r\n"
+        case .collapsed: "\r\nCache-Status: apus; fwd=miss; collapsed\r\n\r\n"
+        case .revalidated: "\r\nCache-Status: apus; fwd=stale; fwd-status=304\r\n\r\n"
+        case .miss, .bypass: preconditionFailure("the response does not come from the cache")
+        }
+    }
+
+    private func evaluatePreconditions(
+        _ response: CachedResponse,
+        _ stored: UnsafeRawBufferPointer,
+        _ context: FilterContext
+    ) -> Preconditions.Outcome {
+        guard self.traits.hasValidators || self.traits.isRestricted, response.status == 200 else { return .whole }
+        let preconditions: Preconditions? = self.request.withUnsafeReadableBytes { head in
+            Preconditions(isHeadRequest: context.method == .head) { HeaderLines.joinedValues(of: $0, in: head) ?? [] }
+        }
+        return preconditions?.evaluate(
+            etag: HeaderLines.joinedValues(of: "etag", in: stored) ?? [],
+            modificationTime: HeaderLines.joinedValues(of: "last-modified", in: stored).flatMap { HTTPDate.parse($0) },
+            size: response.body.length
+        ) ?? .whole
+    }
+}

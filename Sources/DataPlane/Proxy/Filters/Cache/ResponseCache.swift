@@ -1,0 +1,67 @@
+package import Backends
+import Base
+package import Caching
+import NIOCore
+import Statistics
+import Synchronization
+
+/// A node's response cache, which all listeners share and which outlives reloads.
+final class ResponseCache: Sendable {
+    private static let maxDefaultCapacity: Int = 256 << 20
+
+    let store: CacheStore
+    let routes: RouteIdentity.Registry = RouteIdentity.Registry()
+    let budget: BufferBudget = BufferBudget()
+    /// Passes an application's purge on to the other members.
+    let invalidationHandler: Mutex<(@Sendable ([PurgeKey]) -> Void)?> = Mutex(nil)
+    private let configuredCapacity: Int?
+
+    init(capacity: Int? = nil) {
+        self.configuredCapacity = capacity
+        self.store = CacheStore(grant: self.budget)
+    }
+
+    /// Derives the capacity from the node's memory limit.
+    func setMemoryLimit(_ bytes: Int) {
+        self.store.memory.capacity = min(bytes, self.configuredCapacity ?? min(bytes / 8, Self.maxDefaultCapacity))
+    }
+
+    /// Gives back the memory that the node needs.
+    func reclaim() {
+        let before: Int = self.store.memory.usedBytes
+        self.store.shrink()
+        // Otherwise the next measurement would find the same shortage, until the cache is empty.
+        if before - self.store.memory.usedBytes >= 1 << 20 { HeapTrimmer.trim() }
+    }
+
+    /// Nil if no route caches responses.
+    var report: CacheReport? {
+        guard !self.routes.isEmpty else { return nil }
+        var report: CacheReport = CacheReport()
+        (report.bytes, report.capacity) = (self.store.memory.usedBytes, self.store.memory.capacity)
+        (report.entries, report.evictions) = self.store.counts
+        return report
+    }
+}
+
+extension BufferBudget: MemoryGrant {
+    package func add(_ bytes: Int) { self.add(bytes, to: self.unrouted) }
+}
+
+extension ProxyServer {
+    /// Keeps this node from serving any matching response whose fetch has begun; callable from any thread.
+    package func purgeCache(_ keys: [PurgeKey]) { self.listenerResources.cache.store.purge(keys) }
+
+    /// Sets the function that an event loop calls after it has applied an application's purge.
+    package func onCacheInvalidation(_ handler: @escaping @Sendable ([PurgeKey]) -> Void) {
+        self.listenerResources.cache.invalidationHandler.withLock { $0 = handler }
+    }
+
+    /// Frees the purged responses and those of removed routes, if that is due; call it every second.
+    package func sweepCache() async {
+        let (cache, now): (ResponseCache, UInt64) = (self.listenerResources.cache, NIODeadline.now().uptimeNanoseconds)
+        let isRouteGone: (@Sendable (Int) -> Bool)? = cache.routes.takeRemoved()
+        guard isRouteGone != nil || cache.store.isSweepDue(at: now) else { return }
+        try? await BlockingQueue.computation.run { cache.store.sweep(now: now) { isRouteGone?($0) == true } }
+    }
+}
