@@ -159,8 +159,7 @@ extension NginxImporter {
         for header in scope.allDirectives("add_header")
         where header.arguments.count >= 2 && !header.arguments[1].isEmpty {
             guard let value = NginxVariableTranslator(scope: scope).translateVariables(in: header.arguments[1]) else {
-                let hint: String = header.text.contains("upstream_cache_status") ? ": read Cache-Status instead" : ""
-                diagnostics.add(.notImported, header.text, at: header.position, "unsupported variable" + hint)
+                reportUnsupportedVariable(in: header)
                 continue
             }
             let line = value.split(whereSeparator: \.isNewline).map { $0.trimmingPrefix(while: \.isWhitespace) }.joined(
@@ -216,6 +215,11 @@ extension NginxImporter {
         let others = hidden.filter { !replaced.contains($0) }.map { Setting.text($0) }
         if !others.isEmpty { settings.append(others, to: ["response_headers", "remove"]) }
         return settings
+    }
+
+    private func reportUnsupportedVariable(in header: NginxDirective) {
+        let hint: String = header.text.contains("upstream_cache_status") ? ": read Cache-Status instead" : ""
+        diagnostics.add(.notImported, header.text, at: header.position, "unsupported variable" + hint)
     }
 
     /// Backend response headers that nginx hides by default.
