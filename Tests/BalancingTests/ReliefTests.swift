@@ -6,8 +6,12 @@ import Testing
 @Suite struct ReliefTests {
     enum Change { case none, delay(milliseconds: UInt64), errors, throttling, hedges, losses(Int) }
 
-    /// Runs a pool of five for 6 s, in which the first backend fails from 2 s and the others change from 4 s.
     private func weigher(failing percent: Int, _ change: Change) -> PoolWeigher {
+        weigher(sick: BackendOutcomes(successes: 100 - percent, errors: percent), change)
+    }
+
+    /// Runs a pool of five for 6 s, in which the first backend fails from 2 s and the others change from 4 s.
+    private func weigher(sick: BackendOutcomes, _ change: Change) -> PoolWeigher {
         var backends = (0..<5).map {
             BackendSelectionTable.Backend(name: "\($0)", weight: 1, isUsable: true, load: BackendLoad())
         }
@@ -17,8 +21,7 @@ import Testing
         )
         weigher.rate(&backends)
         for step in 1...60 {
-            let errors = step > 20 ? percent : 0
-            weigher.record(.init(successes: 100 - errors, errors: errors), ofBackend: 0, isLocal: true)
+            weigher.record(step > 20 ? sick : .init(successes: 100), ofBackend: 0, isLocal: true)
             var (outcomes, time) = (BackendOutcomes(), UInt64(80))
             switch step > 40 ? change : .none {
             case .none: break
@@ -54,6 +57,21 @@ import Testing
         #expect(evidence.trafficReason == reason)
         #expect(abs(100 * evidence.failureRate - Double(percent)) < 1)
         #expect((weigher.histories[0].rating.failureFactor < 0.1) == [.probing, .partlyServing].contains(reason))
+    }
+
+    @Test func only_a_short_deadline_lowers_the_price() {
+        func factor(losses: Int = 0, errors: Int = 0, overtaken: Int = 0, waits: Int, seconds: UInt64 = 1) -> Float {
+            var sick = BackendOutcomes(errors: errors)
+            (sick.losses, sick.overtaken) = (losses, overtaken)
+            for _ in 0..<waits { sick.waits.record(nanoseconds: seconds * 1_000_000_000) }
+            return weigher(sick: sick, .delay(milliseconds: 250)).histories[0].rating.failureFactor
+        }
+        #expect(factor(losses: 100, waits: 100) > 0.9)
+        #expect(factor(losses: 100, waits: 100, seconds: 2) < 0.1)
+        // A few clients leave a backend that resets connections, or one that sends errors.
+        #expect(factor(losses: 100, waits: 5) < 0.1)
+        #expect(factor(losses: 5, errors: 95, waits: 5) < 0.1)
+        #expect(factor(overtaken: 100, waits: 100) < 0.1)
     }
 
     @Test(arguments: [(Change.delay(milliseconds: 9_000), false), (.losses(10), false), (.losses(40), true)])

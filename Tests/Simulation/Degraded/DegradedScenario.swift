@@ -130,6 +130,16 @@ struct DegradedScenario {
             faultLength: 2,
             retries: 2
         ),
+        "impatient": .init(
+            rate: 42,
+            backends: 2,
+            slots: 8,
+            work: 0.2,
+            patience: 1.2,
+            slowness: [10],
+            faultLength: 20,
+            retries: 2
+        ),
         "restarts": .init(
             rate: 56,
             backends: 4,

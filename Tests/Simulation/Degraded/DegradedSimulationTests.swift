@@ -68,6 +68,11 @@ import Testing
         #expect(try median(name, algorithm, nodes: 1, aftermath: 30) { $0.share(from: 12) { !$0.succeeded } } < 0.01)
     }
 
+    @Test func relief_comes_before_impatient_clients_retry() throws {
+        let before = try median("impatient", "round_robin", nodes: 1, with: Self.off, aftermath: 5, of: \.failedShare)
+        #expect(try median("impatient", "round_robin", nodes: 1, aftermath: 5, of: \.failedShare) <= before)
+    }
+
     @Test func an_ejected_backend_takes_over_when_the_other_one_restarts() throws {
         #expect(try median("pair restarts", "round_robin", nodes: 1, of: \.failedShare) == 0)
     }

@@ -28,6 +28,8 @@ struct BackendHistory: Sendable {
     private(set) var concurrency: Double = 0
     /// The recent growth of this node's in-flight requests, whose outcomes the failure rates still lack.
     private(set) var unfinished: Double = 0
+    /// How long the `losses` waited that were timeouts or departing clients.
+    private var waits: ResponseTimes = ResponseTimes()
     private var settledInFlight: Double = 0
     private var (secondsUnused, secondsDemoted): (Double, Double) = (0, 0)
 
@@ -36,6 +38,13 @@ struct BackendHistory: Sendable {
     var risk: Double { 1 - (1 - errors.risk) * (1 - losses.risk) }
     var isFailing: Bool { errors.isFailing || losses.isFailing }
     var hasSuccesses: Bool { errors.rate.successes > 0.1 }
+
+    /// The microseconds after which requests time out or their clients leave, or infinity if that is unknown.
+    ///
+    /// Only a backend that fails mainly in this way reveals it. The others lose just the few clients that leave early.
+    var deadline: Double {
+        errors.factor == 1 && waits.count > losses.rate.failures / 2 ? Math.exp(waits.mean) : .infinity
+    }
 
     /// Whether the backend completes much less than the others, or nothing but errors.
     var isUnproductive: Bool {
@@ -75,6 +84,9 @@ struct BackendHistory: Sendable {
             FailureRate(failures: local.losses + local.overtaken, successes: local.successes),
             keeping: kept.local
         )
+        waits.decay(by: kept.local)
+        // An overtaken attempt waited for its hedge, not for a deadline.
+        if local.overtaken == 0 { waits.add(local.waits) }
         inconclusive.add(FailureRate(failures: local.inconclusive, successes: local.successes), keeping: kept.local)
         secondsUnused = pending.count > 0 || inFlight > 0 ? 0 : secondsUnused + seconds
         secondsDemoted = failureFactor < 1 ? secondsDemoted + seconds : 0
@@ -96,6 +108,6 @@ struct BackendHistory: Sendable {
     mutating func forgetFailures() {
         (pending, pendingLocal) = (BackendOutcomes(), BackendOutcomes())
         (errors, losses, inconclusive) = (FailureHistory(), FailureHistory(), FailureHistory())
-        (times, tierTimes, rating) = (ResponseTimes(), ResponseTimes(), BackendRating())
+        (times, tierTimes, waits, rating) = (ResponseTimes(), ResponseTimes(), ResponseTimes(), BackendRating())
     }
 }

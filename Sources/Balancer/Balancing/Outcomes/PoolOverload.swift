@@ -8,12 +8,14 @@ struct PoolOverload: Sendable {
     static let ratio: Double = 1.5
     /// The microseconds of waiting that are as bad as a failed request, and those that never matter.
     private static let (failurePrice, harmlessDelay): (Double, Double) = (1_000_000, 30_000)
+    /// The fraction of a deadline from which the slower requests are about to miss it, since times lag behind a queue.
+    private static let deadlineFraction: Double = 0.25
     /// The relief for each further multiple of the tolerated time, and for an increase of the failure rate by 1.
-    private static let (reliefPerRatio, reliefPerFailureRate): (Double, Double) = (2, 8)
+    private static let (reliefPerRatio, reliefPerFailureRate): (Double, Double) = (4, 8)
     /// The relief at which even the configured shares overload the healthy backends.
     private static let severe: Double = 2
-    /// How much a relief may fall per second.
-    private static let releaseRate: Double = 0.2
+    /// How much a relief and `peakSlowdown` may fall per second.
+    private static let (releaseRate, slowdownReleaseRate): (Double, Double) = (0.2, 0.1)
     /// The numbers of latest samples that the measures rest on.
     private static let (maxTimes, maxOutcomes): (Double, Double) = (12, 40)
     /// The seconds of full relief after which the slowness must have another cause, and becomes the baseline.
@@ -36,8 +38,13 @@ struct PoolOverload: Sendable {
     var isUsual: Bool { strain == 0 && slowdown.mean <= 0 || secondsAtFullRelief > Self.maxFullRelief }
 
     /// Returns the relief of a backend that fails this fraction of the requests that the others would serve.
-    func relief(atFailureRate rate: Double, countsDelay: Bool = true) -> TrafficClaim {
-        let tolerated: Double = Self.ratio * usualTime + max(Self.harmlessDelay, rate * Self.failurePrice)
+    ///
+    /// `deadline` is the microseconds after which requests are lost. Relief must come well before that, because the
+    /// retries of lost requests can sustain an overload.
+    func relief(atFailureRate rate: Double, deadline: Double = .infinity, countsDelay: Bool = true) -> TrafficClaim {
+        let busyTime: Double = Self.ratio * usualTime
+        let price: Double = min(rate * Self.failurePrice, Self.deadlineFraction * deadline - busyTime)
+        let tolerated: Double = busyTime + max(Self.harmlessDelay, price)
         let byTimes: Double = Self.reliefPerRatio * (usualTime * Math.exp(peakSlowdown) / tolerated - 1)
         return max(
             TrafficClaim(byLosses, .othersLosing),
@@ -67,7 +74,11 @@ struct PoolOverload: Sendable {
         (byLosses, byStatuses) = (follow(total.losses, from: byLosses), follow(total.statuses, from: byStatuses))
         let error: Double = (max(0.1, total.usualTimes.variance) / max(1e-6, slowdown.count)).squareRoot()
         if total.usualTimes.count > 0 { usualTime = Math.exp(total.usualTimes.mean) }
-        peakSlowdown = max(0, peakSlowdown - release / Self.reliefPerRatio, isTrafficMoved ? slowdown.mean - error : 0)
+        peakSlowdown = max(
+            0,
+            peakSlowdown - Self.slowdownReleaseRate * seconds,
+            isTrafficMoved ? slowdown.mean - error : 0
+        )
         secondsAtFullRelief = strain >= 1 ? secondsAtFullRelief + seconds : 0
     }
 }

@@ -62,6 +62,7 @@ extension PoolWeigher {
         // Waiting for a slot is better than failing, for as long as the healthy backends lose no requests.
         let relief: TrafficClaim = overload.relief(
             atFailureRate: history.risk,
+            deadline: history.deadline,
             countsDelay: !(history.isFailing && conditions.isNearLimits)
         )
         let isTrialDue: Bool =
