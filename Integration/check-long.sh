@@ -37,7 +37,8 @@ test_with_sanitizer() {
 compare_imports() {
     python3 -B Integration/import-differential/compare.py "$APUS" --count 1000 &&
         python3 -B Integration/import-differential/access.py "$APUS" --count 1000 &&
-        python3 -B Integration/import-differential/pools.py "$APUS" --count 300
+        python3 -B Integration/import-differential/pools.py "$APUS" --count 300 &&
+        python3 -B Integration/import-differential/caches.py "$APUS"
 }
 
 build_release() {
@@ -90,6 +91,7 @@ each_step() {
     "$1" services acme step Integration/check-certificates.sh caddy vault updates
     "$1" services glewlwyd step Integration/checks/glewlwyd/check.sh
     "$1" services deploys step Integration/checks/deploys/check.sh
+    "$1" services cached-app step Integration/checks/cached-app/check.sh
     "$1" services traces step Integration/check-traces.sh
     "$1" services alerts step Integration/check-alerts.sh
     "$1" services traefik step Integration/checks/traefik/check.sh
