@@ -134,8 +134,8 @@ let groups: KeyValuePairs<String, [Target]> = [
             name: "Control",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Base", "CVersion", "HTTPWire", "Dashboard", "Rollouts", "Statistics",
-                    "Systemd",
+                    "ApusConfiguration", "Base", "Caching", "CVersion", "HTTPWire", "Dashboard", "Rollouts",
+                    "Statistics", "Systemd",
                 ],
                 and: nio + nioHTTP + logging + lifecycle
             )

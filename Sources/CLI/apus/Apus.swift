@@ -38,7 +38,7 @@ struct Apus: AsyncParsableCommand {
                 name: "Traffic",
                 subcommands: [
                     DrainCommand.self, UndrainCommand.self, WeightCommand.self, BackendsCommand.self,
-                    OverridesCommand.self, NodeCommand.self,
+                    OverridesCommand.self, NodeCommand.self, PurgeCommand.self,
                 ]
             ),
             CommandGroup(

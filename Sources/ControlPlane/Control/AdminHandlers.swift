@@ -1,3 +1,4 @@
+package import Caching
 package import Statistics
 
 /// The callbacks through which admin endpoints get reports and execute commands, supplied by the Node module.
@@ -79,6 +80,8 @@ package struct AdminHandlers: Sendable {
     package var rolloutCommandHandler: (any RolloutCommandHandler)?
     /// Explains how the node would handle a request, or throws `InvalidDryRunQueryError`.
     package var explainRequest: (@Sendable (RequestDryRunQuery) async throws -> RequestDryRunReport)?
+    /// Purges cached responses on all members, and waits for their confirmations.
+    package var purge: (@Sendable ([PurgeKey]) async -> PurgeReport)?
 
     /// Creates the handlers.
     ///

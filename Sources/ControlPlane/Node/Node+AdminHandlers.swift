@@ -41,7 +41,7 @@ extension Node {
         }
         var handlers = AdminHandlers(
             status: { await StatusReport(context, components, uptime: .now - started, cluster: cluster?.report()) },
-            pools: { await Self.report(proxy, discovery, readiness).pools },
+            pools: { await Self.report(components, discovery).pools },
             backends: { pool, name in await proxy.report(ofBackend: name, inPool: pool) },
             configurationSourceErrors: { sampler.dynamicSourceErrors.withLockedValue { $0 } },
             members: {
@@ -74,6 +74,7 @@ extension Node {
             isLive: { readiness.isLive }
         )
         handlers.unconfirmedMembers = OverrideReceipts(cluster: clusterService, rpc: context.rpc).unconfirmedMembers
+        handlers.purge = { await components.purges.purge($0, in: cluster) }
         handlers.poolState = sampler.backendSurvey.state
         handlers.backendStatus = { await sampler.backendSurvey.status(ofBackend: $1, inPool: $0, at: localNode) }
         return handlers
@@ -92,20 +93,17 @@ extension Node {
         let problems: [ClusterProblem] = sampler.localOverview(at: node, cluster: cluster).addingSources(of: discovery)
             .findProblems()
         return NodeMetricCatalog.families(
-            await Self.report(components.proxy, discovery, components.readiness),
+            await Self.report(components, discovery),
             certificates: await certificates.statuses(),
             cluster: cluster
         ) + NodeMetricCatalog.families(of: problems)
     }
 
-    /// Returns the data plane's report, extended with readiness, log and discovery state.
-    private static func report(
-        _ proxy: ProxyServer,
-        _ discovery: Discovery,
-        _ readiness: NodeReadiness
-    ) async -> NodeReport {
-        var report = await proxy.report()
-        report.isReady = readiness.report.ready
+    /// Returns the data plane's report, extended with purge, readiness, log and discovery state.
+    private static func report(_ components: NodeComponents, _ discovery: Discovery) async -> NodeReport {
+        var report = await components.proxy.report()
+        components.purges.addCounters(to: &report)
+        report.isReady = components.readiness.report.ready
         report.droppedLogLines = Int(clamping: NodeLog.shared.droppedLineCount)
         report.addSources(of: discovery)
         return report

@@ -104,7 +104,8 @@ package final class Node: Sendable {
             rolloutValidator: check,
             proxy: proxy,
             reloader: self.reloader,
-            readiness: readiness
+            readiness: readiness,
+            purges: PurgeService(proxy, part)
         )
         self.auxiliaryClusterServices = AuxiliaryClusterServices(part, parts, lists: lists)
         let host = SameHostInstanceCoordinator(part, proxy: proxy, readiness: readiness, sockets: inherited)

@@ -1,7 +1,12 @@
 import Base
 
 /// Validation of `host [":" port]` (RFC 3986, section 3.2; RFC 9110, section 7.2).
-enum HostAndPortValidator {
+package enum HostAndPortValidator {
+    /// Whether an authority is well formed and its host is not empty.
+    package static func hasValidHost(_ authority: UnsafeRawBufferPointer) -> Bool {
+        authority.baseAddress.map { hostEnd($0, from: 0, to: authority.count) > 0 } ?? false
+    }
+
     /// The offset at which the host of an authority ends, or -1 when the authority is malformed.
     ///
     /// The host is a registered name (IPv4 addresses are such names) or an address literal in brackets, and may be empty;

@@ -9,13 +9,10 @@ struct UnreachableMembers: Equatable {
         var name: String?
         /// How long the member has been unreachable, if known.
         var unreachableSeconds: Double?
+
+        var displayName: String { name ?? "the other members in cluster.join" }
     }
 
-    /// Seconds after which an unreachable member is presumed to be permanently down.
-    ///
-    /// Gossip lists dead members for a day, and `apus drain --wait` must not keep failing because of them for that
-    /// long.
-    static let secondsUntilPresumedGone = 600.0
     /// The maximum cluster size at which all members exchange load reports several times a second.
     ///
     /// In larger clusters, a short silence does not suggest that a member is unreachable.
@@ -57,19 +54,8 @@ struct UnreachableMembers: Equatable {
         for member in members {
             switch member.state {
             case .dead:
-                // Measure the outage from the member's last report or from when it was declared dead, whichever was earlier.
-                let one = Member(
-                    name: member.name,
-                    unreachableSeconds: [member.secondsSinceDeparture, member.secondsSinceLastReport].compactMap { $0 }
-                        .max()
-                )
-                // Also presume a member gone if the length of its outage is unknown, as when the queried node started
-                // after it died or runs an older release.
-                if let seconds = one.unreachableSeconds, seconds < Self.secondsUntilPresumedGone {
-                    recentlyLost.append(one)
-                } else {
-                    presumedGone.append(one)
-                }
+                let one = Member(name: member.name, unreachableSeconds: member.unreachableSeconds)
+                if member.isPresumedGone { presumedGone.append(one) } else { recentlyLost.append(one) }
             case .suspect: suspectedMemberNames.append(member.name)
             case .alive:
                 if Self.isPossiblyUnreachable(member, clusterSize: members.count, secondsSinceOverride: seconds) {
@@ -83,7 +69,7 @@ struct UnreachableMembers: Equatable {
         guard cluster.isCutOffFromRemoteSeeds == true, members.count == 1 else { return }
         // The node has reached no other member since it started.
         let others = Member(name: nil, unreachableSeconds: status.uptimeSeconds)
-        if status.uptimeSeconds < Self.secondsUntilPresumedGone {
+        if status.uptimeSeconds < MemberReport.secondsUntilPresumedGone {
             recentlyLost.append(others)
         } else {
             presumedGone.append(others)
@@ -138,13 +124,13 @@ struct UnreachableMembers: Equatable {
             let time =
                 member.unreachableSeconds.map { ", unreachable for \(ReportFormatter.formatDuration(seconds: $0))" }
                 ?? ""
-            return (member.name ?? "the other members in cluster.join") + time
+            return member.displayName + time
         }
         let more = members.count > maxListedMembers ? ["and \(members.count - maxListedMembers) more"] : []
         return (shown + more).joined(separator: "; ")
     }
 
-    private static func recoveryAdvice(for members: [Member]) -> String {
+    static func recoveryAdvice(for members: [Member]) -> String {
         guard let name = members.first?.name else { return "They will sync once one of them responds" }
         return members.count == 1
             ? "It will sync when it returns; if it is gone for good: apus members forget \(name)"

@@ -58,6 +58,8 @@ package struct ClusterReport: Sendable {
     package var hasNoLivePeers: Bool
     /// Whether the node is alone despite having seeds on other hosts or seeds that do not resolve.
     package var isIsolatedFromRemoteSeeds: Bool
+    /// Whether the node has seeds on other hosts, but has learned of no member there since it started.
+    package var mayHaveUnknownMembers: Bool
     /// The seeds that have been failing for a while.
     package var failingSeeds: [Problem]
     /// The live members to which some traffic is blocked.

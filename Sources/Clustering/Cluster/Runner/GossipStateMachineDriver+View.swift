@@ -5,6 +5,13 @@ import Logging
 extension GossipStateMachineDriver {
     func publish(_ view: ClusterView) {
         self.view = view
+        self.hasSeenOtherHost =
+            self.hasSeenOtherHost
+            || view.members.contains { member in
+                member.identity.name != view.localIdentity.name
+                    && (member.metadata.host != self.metadata.host
+                        || !self.addressMonitor.seeds.isOnThisHost(member.address))
+            }
         self.seedReporter.view = view
         self.memberLoads.update(to: view)
         self.hooks.onViewChanged(view)
@@ -51,6 +58,7 @@ extension GossipStateMachineDriver {
             isJoined: self.isJoined,
             hasNoLivePeers: self.hasNoLivePeers,
             isIsolatedFromRemoteSeeds: self.hasNoLivePeers && self.addressMonitor.hasRemoteSeeds,
+            mayHaveUnknownMembers: !self.hasSeenOtherHost && self.addressMonitor.hasRemoteSeeds,
             failingSeeds: self.seedReporter.failingSeeds,
             memberConnectivityProblems: self.view.map(MemberConnectivityProblem.problems) ?? [],
             lowestGossipProtocolVersion: self.view?.minProtocolVersion ?? GossipProtocolVersion.current,

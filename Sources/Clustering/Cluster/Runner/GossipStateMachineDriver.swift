@@ -54,6 +54,8 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
     var view: ClusterView?
     var memberLoads = MemberLoadTable()
     var isJoined = false
+    /// Whether any view has had a member on another host.
+    var hasSeenOtherHost: Bool = false
     /// The backend overrides to save, as the gossip state machine last reported them.
     var savedOverrides: [BackendOverride] = []
     var log: DeduplicatingLog

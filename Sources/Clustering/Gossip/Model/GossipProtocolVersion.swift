@@ -12,8 +12,8 @@ package enum GossipProtocolVersion {
     ///
     /// 2 adds the number itself, 3 connectivity surveys, 4 backend additions and removals, 5 peer DNS lookups, 6
     /// certificate sharing and peer queries, 7 peer queries with a topic, 8 balancing messages, 9 response times,
-    /// adaptive queues and `single_active`, 10 expiring counts, quorums and queue priorities, and 11 sticky tables and
-    /// backends that drain themselves.
+    /// adaptive queues and `single_active`, 10 expiring counts, quorums and queue priorities, and 11 sticky tables,
+    /// purges and backends that drain themselves.
     package static let current: UInt8 = 11
     /// The first version that supports connectivity surveys.
     static let firstWithConnectivitySurveys: UInt8 = 3
@@ -45,4 +45,6 @@ package enum GossipProtocolVersion {
     package static let firstWithQueuePriorities: UInt8 = 10
     /// The first version whose health reports say that a backend drains itself.
     package static let firstWithSelfDrains: UInt8 = 11
+    /// The first version with a response cache to purge.
+    package static let firstWithPurges: UInt8 = 11
 }

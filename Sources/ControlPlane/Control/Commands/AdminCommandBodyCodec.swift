@@ -113,7 +113,7 @@ enum AdminCommandBodyCodec {
         return weight
     }
 
-    private static func parseBool(_ value: JSONValue, key: String) throws(ParseError) -> Bool {
+    static func parseBool(_ value: JSONValue, key: String) throws(ParseError) -> Bool {
         guard case .bool(let value) = value else { throw ParseError(message: "\(key) must be true or false") }
         return value
     }

@@ -109,3 +109,18 @@ struct MembersDocument: Codable {
 
     private enum CodingKeys: String, CodingKey { case members }
 }
+
+extension MemberReport {
+    /// Seconds after which an unreachable member is presumed to be permanently down.
+    ///
+    /// Gossip lists dead members for a day, and commands that wait for all members must not keep failing for that long.
+    package static let secondsUntilPresumedGone: Double = 600
+
+    /// The time since a dead member's last report or since it was declared dead, whichever is longer.
+    package var unreachableSeconds: Double? { [secondsSinceDeparture, secondsSinceLastReport].compactMap { $0 }.max() }
+
+    /// Whether the member has been dead for long, or for a time that a node of an older release does not report.
+    package var isPresumedGone: Bool {
+        state == .dead && unreachableSeconds ?? .infinity >= Self.secondsUntilPresumedGone
+    }
+}

@@ -38,7 +38,9 @@ enum ControlRoutes {
         ]
         let probes = probeRoutes(handlers) { _ in try nodeReadinessResponse(handlers) }
         let explain = handlers.explainRequest.map(RequestDryRunAdminRoute.routes) ?? []
-        return probes + reports + explain + DashboardRoutes.routes(handlers) + MutatingAdminRoutes.routes(handlers)
+        let purge = handlers.purge.map(PurgeRoute.routes) ?? []
+        return probes + reports + explain + purge + DashboardRoutes.routes(handlers)
+            + MutatingAdminRoutes.routes(handlers)
             + BackendOverrideAdminRoutes.routes(handlers)
             + (handlers.banCommandHandler.map(BanAdminRoutes.routes) ?? [])
             + (handlers.requestInspector.map(RequestInspectionRoutes.routes) ?? [])

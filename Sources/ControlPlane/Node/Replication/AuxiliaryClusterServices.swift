@@ -4,7 +4,7 @@ import Rollouts
 import ServiceLifecycle
 
 /// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions, rollouts, active
-/// backends, sticky keys and moving client connections between hosts.
+/// backends, sticky keys, purges and moving client connections between hosts.
 struct AuxiliaryClusterServices: Sendable {
     private let rpc: MemberRPC
     private let proxy: ProxyServer
@@ -13,6 +13,7 @@ struct AuxiliaryClusterServices: Sendable {
     private let oidcSessions: OIDCSessionService
     private let singleActive: SingleActiveService
     private let stickyKeys: StickyKeyService
+    private let purges: PurgeService
     private let startupSyncBarrier: StartupStateSyncBarrier
     private let rolloutService: RolloutService
     private let drainAndRebalancingServices: [any Service]
@@ -27,7 +28,7 @@ struct AuxiliaryClusterServices: Sendable {
             rpc: part.rpc,
             logger: part.logger
         )
-        (self.rpc, self.proxy) = (part.rpc, proxy)
+        (self.rpc, self.proxy, self.purges) = (part.rpc, proxy, parts.purges)
         self.drainAndRebalancingServices = [
             ClientConnectionDrainService(components: parts), ConnectionRebalancingService(part, parts),
         ]
@@ -53,7 +54,7 @@ struct AuxiliaryClusterServices: Sendable {
 
     var services: [any Service] {
         [self.banService, self.requestInspection, self.oidcSessions, self.startupSyncBarrier, self.rolloutService]
-            + [self.singleActive, self.stickyKeys] + self.drainAndRebalancingServices
+            + [self.singleActive, self.stickyKeys, self.purges] + self.drainAndRebalancingServices
     }
 
     func shutDown() { self.rpc.shutDown() }
@@ -97,4 +98,5 @@ struct NodeComponents: Sendable {
     let proxy: ProxyServer
     let reloader: ConfigurationReloader
     let readiness: NodeReadiness
+    let purges: PurgeService
 }

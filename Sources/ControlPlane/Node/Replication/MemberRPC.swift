@@ -60,6 +60,9 @@ final class MemberRPC: Sendable {
         self.state.withLockedValue { $0.view?.localIdentity } ?? MemberIdentity(name: self.configuredNodeName, epoch: 0)
     }
 
+    /// All known members, including this node, sorted by name.
+    var allMembers: [ClusterView.Member] { self.state.withLockedValue { $0.view }?.members ?? [] }
+
     /// The other live members, sorted by name.
     var liveMembers: [ClusterView.Member] {
         guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
@@ -67,14 +70,11 @@ final class MemberRPC: Sendable {
     }
 
     /// The members that are considered dead, which may still serve clients behind a partition.
-    var deadMembers: [ClusterView.Member] {
-        self.state.withLockedValue { $0.view }?.members.filter { $0.state == .dead } ?? []
-    }
+    var deadMembers: [ClusterView.Member] { self.allMembers.filter { $0.state == .dead } }
 
     /// The hosts of all members that have not left, including this node, by member name.
     var hostsByMember: [String: String] {
-        let members: [ClusterView.Member] = self.state.withLockedValue { $0.view }?.members ?? []
-        return Dictionary(members.filter { $0.state != .left }.map { ($0.identity.name, $0.metadata.host) }) { $1 }
+        Dictionary(self.allMembers.filter { $0.state != .left }.map { ($0.identity.name, $0.metadata.host) }) { $1 }
     }
 
     /// The sorted names of the live members that can receive confidential RPC requests.
