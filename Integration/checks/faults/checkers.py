@@ -53,8 +53,13 @@ def an_idle_client_is_admitted(cluster, node, pools):
     return status != 200 and f"status {status}"
 
 
+def missed_purges_arrive(cluster, node, pools):
+    latest = {purge.page: purge for purge in cluster.purges}
+    return [purge for purge in latest.values() if cluster.clients.read(node, purge.page) < purge.started_at]
+
+
 STATE = [all_members_are_alive, backends_are_healthy, nodes_agree_on_the_writer, clients_can_write, limits_are_exact]
-STATE += [overrides_are_kept, bans_are_kept, an_idle_client_is_admitted]
+STATE += [overrides_are_kept, bans_are_kept, an_idle_client_is_admitted, missed_purges_arrive]
 
 
 # Checkers of one node's state after all clients have left.
@@ -68,7 +73,11 @@ def no_descriptors_leak(cluster, node, pools):
     return (count := node.descriptor_count()) > 60 and count
 
 
-IDLE = [nothing_is_in_flight, no_descriptors_leak]
+def purges_are_confirmed(cluster, node, pools):
+    return not node.is_old and node.call("/v1/purge", "POST", {"tags": ["unused"]})["not_reached"]
+
+
+IDLE = [nothing_is_in_flight, no_descriptors_leak, purges_are_confirmed]
 
 
 # Checkers of what happened during a round.
@@ -123,9 +132,19 @@ def no_post_runs_twice(cluster, round):
     return [path for path, count in Counter(path for server in cluster.servers.values() for path in server.paths).items() if count > 1]
 
 
+def confirmed_purges_hold(cluster, round):
+    """Only the members that a purge names may still serve the page."""
+    return [
+        (purge, read)
+        for purge, read in itertools.product(cluster.purges, cluster.clients.reads)
+        if read.page == purge.page and read.started_at > purge.ended_at and read.fetched_at < purge.started_at
+        if not {read.node.name, "cluster.join"} & set(purge.not_reached)
+    ][:1]
+
+
 def no_node_crashes(cluster, round):
     return [(node, node.bad_exits, node.process.poll()) for node in cluster.nodes if node.bad_exits or node.process.poll() is not None]
 
 
 HISTORY = [a_connected_cluster_has_one_writer, a_quorum_always_has_one_writer, a_healthy_writer_keeps_its_sessions]
-HISTORY += [max_connections_holds, responses_match_requests, no_post_runs_twice, no_node_crashes]
+HISTORY += [max_connections_holds, responses_match_requests, no_post_runs_twice, confirmed_purges_hold, no_node_crashes]

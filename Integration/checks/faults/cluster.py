@@ -9,12 +9,13 @@ import subprocess
 import threading
 import time
 from contextlib import closing, suppress
+from dataclasses import dataclass
 from pathlib import Path
 
 from lan import Lan, run
-from traffic import CHECK_PORT, DATABASE_PORT, WEB_PORT, Clients, Server, in_background
+from traffic import CACHED_HOST, CHECK_PORT, DATABASE_PORT, ERRORS, WEB_PORT, Clients, Server, in_background
 
-POOLS = ["db", "quorum", "limited", "web"]
+LISTENERS = ["db", "quorum", "limited", "web", "cached"]
 CLIENT, VISITOR, OFFENDER = "10.0.2.1", "10.0.2.2", "10.0.2.3"
 SERVERS = {name: f"10.0.1.{index}" for index, name in enumerate("abcxy", 1)}
 MAX_CONNECTIONS = 2
@@ -35,10 +36,20 @@ def longest_cpu_wait():
     return max(waits) / 1e9
 
 
+@dataclass
+class Purge:
+    page: str
+    started_at: float
+    ended_at: float
+    not_reached: list
+
+
 class Node:
     def __init__(self, lan, number, host, program, is_old, quorum):
         self.lan, self.number, self.host, self.program, self.is_old = lan, number, host, program, is_old
         self.name = f"n{number}"
+        # The page that is purged at this node.
+        self.page = f"/cached/{number}"
         self.process = None
         self.bad_exits = []
         self.pools = {
@@ -52,12 +63,13 @@ class Node:
     def __repr__(self):
         return self.name + " (old)" * self.is_old
 
-    def port(self, pool):
-        return 5000 + 10 * self.number + POOLS.index(pool)
+    def port(self, listener):
+        return 5000 + 10 * self.number + LISTENERS.index(listener)
 
     def configure(self):
         listeners = {name: {"address": f"{self.host}:{self.port(name)}", "pool": name} for name in self.pools}
         listeners["web"]["client_limit"] = {"connections": CLIENT_LIMIT}
+        listeners["cached"] = {"address": f"{self.host}:{self.port('cached')}", "pool": "web"} | ({} if self.is_old else {"cache": True})
         for name in self.database_pools:
             listeners[name]["protocol"] = "tcp"
         seeds = [f"{host}:{7000 + number}" for number, host in enumerate(self.lan.hosts, 1)]
@@ -116,6 +128,7 @@ class Cluster:
         # The values that operators have set, by (pool, backend, key).
         self.overrides = {}
         self.is_banned = False
+        self.purges = []
         Path("key").touch(0o600)
         Path("key").write_text(run(program, "keygen"))
         self.nodes = [
@@ -124,7 +137,7 @@ class Cluster:
         ]
         for node in self.nodes:
             node.start()
-            self.clients.start(node)
+            self.clients.start(node, [other.page for other in self.nodes])
 
     def hosts_except(self, *hosts):
         return [host for host in self.hosts if host not in hosts]
@@ -137,6 +150,14 @@ class Cluster:
     def override(self, node, pool, backend, key, value):
         node.call(f"/v1/pools/{pool}/backends/{backend}", "PUT", {key: value})
         self.overrides[pool, backend, key] = value
+
+    def purge(self, node, delay=0):
+        """Purges a node's page there, unless the node is stopped or too old."""
+        time.sleep(delay)
+        started_at = time.monotonic()
+        with suppress(*ERRORS):
+            report = node.call("/v1/purge", "POST", {"urls": [f"http://{CACHED_HOST}{node.page}"]})
+            self.purges.append(Purge(node.page, started_at, time.monotonic(), report["not_reached"]))
 
     def fill_client_limit(self, node):
         """Starts as many requests as the visitor may have, and returns the event that ends them."""

@@ -10,7 +10,7 @@ import urllib.request
 from checkers import HISTORY, IDLE, STATE, Round
 from cluster import OFFENDER, SERVERS, Cluster, longest_cpu_wait
 from faults import CHANGES, FAULTS, SWITCHES, Impact, raise_weight
-from traffic import ERRORS
+from traffic import ERRORS, in_background
 
 APUS, APUS_OLD, SEED, WORK = os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2]), sys.argv[3], sys.argv[4]
 ROUNDS = 3
@@ -60,6 +60,7 @@ def run_round(cluster, fault, rng):
     cluster.servers["x"].peak = 0
     impact = next(steps)
     release.set()
+    purges = [in_background(cluster.purge, node, rng.uniform(0, seconds)) for node in cluster.nodes]
     running = [node for node in cluster.nodes if node not in impact.stopped]
     story = [f"{time.strftime('%T')} {fault.__name__} at {victim} for {seconds} s"]
     for event in events if running else []:
@@ -74,6 +75,8 @@ def run_round(cluster, fault, rng):
         server.is_up = True
     # Checks that began during the fault can still fail, and a drain still starts a switch.
     time.sleep(3)
+    for purge in purges:
+        purge.join()
     problems = settle(lambda: state_violations(cluster, STATE))
     if drained := [key for key, value in cluster.overrides.items() if key[0] in writers and value and not problems]:
         for key in drained:
@@ -115,7 +118,10 @@ def sabotage():
     for _ in range(2):
         urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{first.host}:{first.port('web')}/twice", b"").close()
     connections = [socket.create_connection((first.host, first.port("db"))) for _ in range(30)]
+    require("a page is cached", settle(lambda: not 0 < cluster.clients.read(last, first.page) == cluster.clients.read(last, first.page)))
     cluster.lan.separate([last.host], [*cluster.hosts_except(last.host), SERVERS[round.writers["db"]]])
+    cluster.purge(first)
+    cluster.purges[0].not_reached.remove(last.name)
     settle(lambda: remaining() - {"no_node_crashes", "clients_can_write", "nodes_are_ready"})
     last.process.kill()
     for name in "abc":

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 ERRORS = (OSError, http.client.HTTPException)
 DATABASE_PORT, WEB_PORT, CHECK_PORT = 5432, 80, 8008
+CACHED_HOST = "shop.example"
 NUMBERS = itertools.count()
 
 
@@ -20,7 +21,7 @@ def in_background(function, *arguments):
 
 
 class Server:
-    """A database, a web server and a health endpoint. Each response consists of the server's name and the request."""
+    """A database, a web server and a health endpoint. A response holds the server's name and the request; a cached one holds the time."""
 
     def __init__(self, name, address):
         self.name, self.address = name, address
@@ -49,6 +50,9 @@ class Server:
 
     def web(self, request):
         path = request.split()[1]
+        if path.startswith("/cached/"):
+            body = str(time.monotonic()).encode()
+            return b"HTTP/1.1 200 OK\r\nCache-Control: max-age=3600\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
         self.paths.append(path)
         if path.startswith("/held/"):
             self.holds[path.split("/")[2]].wait()
@@ -73,16 +77,28 @@ class Session:
     lost_at: float | None = None
 
 
+@dataclass
+class Read:
+    """A response from a node's cached route."""
+
+    node: object
+    page: str
+    started_at: float
+    fetched_at: float
+
+
 class Clients:
     def __init__(self):
         self.sessions = []
+        self.reads = []
         self.wrong_responses = []
         self.stopping = threading.Event()
         self.threads = []
 
-    def start(self, node):
+    def start(self, node, pages):
         self.threads += [in_background(self.keep_writing, node, pool) for pool in node.database_pools]
         self.threads.append(in_background(self.keep_posting, node))
+        self.threads.append(in_background(self.keep_reading, node, pages))
 
     def stop(self):
         self.stopping.set()
@@ -104,6 +120,22 @@ class Clients:
             if response.status == 200:
                 self.server_of(path, response.read())
             return response.status
+
+    def read(self, node, page):
+        """Returns when the server produced the page that a node serves, or 0 if the request failed."""
+        started_at = time.monotonic()
+        with suppress(*ERRORS), closing(http.client.HTTPConnection(node.host, node.port("cached"), 10)) as connection:
+            connection.request("GET", page, headers={"Host": CACHED_HOST})
+            if (response := connection.getresponse()).status == 200:
+                self.reads.append(read := Read(node, page, started_at, float(response.read())))
+                return read.fetched_at
+        return 0
+
+    def keep_reading(self, node, pages):
+        for page in itertools.cycle(pages):
+            if self.stopping.wait(0.2):
+                return
+            self.read(node, page)
 
     def keep_posting(self, node):
         while not self.stopping.wait(0.2):
