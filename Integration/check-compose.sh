@@ -80,6 +80,13 @@ broken_drain() {
     esac
     exec /usr/bin/apus "$@"'
 }
+# The pool gets no sticky table, because the scenario's edit no longer matches its line.
+broken_rooms() { configuration 's/^  split:/  split :/'; }
+# The purge during the outage removes nothing.
+broken_cache() {
+    # shellcheck disable=SC2016
+    shim host2 apus '[ "$1" = purge ] || exec /usr/bin/apus "$@"'
+}
 # The health check passes on the broken release.
 broken_deploy() { configuration 's|path: /health|path: /vital|'; }
 broken_weight() { broken_drain; }

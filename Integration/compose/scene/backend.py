@@ -2,7 +2,7 @@
 
 usage: backend.py [PORT [CONTROL_PORT]]      default 8000 and 9000
 
-PORT serves /health, /vital, /slow?ms=N (an answer that takes N ms), */echo (what came, as JSON) and any other path but
+PORT serves /health, /vital, /slow?ms=N (an answer that takes N ms), */echo (what came, as JSON), */clock (the time) and any other path but
 /nothing, which is answered 404; a WebSocket's short messages are sent back. The ports 8101 to 8106 are workers: /work is done one at a time there, /health
 answered at once. Every answer has the fields x-backend (this host's name) and x-peer (who sent the request).
 
@@ -182,6 +182,8 @@ class Server:
             return answer(404, b"no such thing\n", peer)
         if self.state.mode in ("fail", "sick"):
             return answer(500, b"told to fail\n", peer)
+        if request.path.endswith("/clock"):
+            return answer(200, f"{NAME} {time.time_ns()}".encode(), peer)
         if request.path.endswith("/echo"):
             fields = {"method": request.method, "target": request.target, "peer": peer, "fields": request.fields}
             return answer(200, json.dumps(fields).encode(), peer, "application/json")

@@ -27,6 +27,7 @@ enum ScenarioName: String, CaseIterable {
     case quic = "quic"
     case webSockets = "websockets"
     case rooms = "rooms"
+    case cache = "cache"
     case ownFront = "own-front"
     case restart = "restart"
     case hostLifecycle = "host-lifecycle"
