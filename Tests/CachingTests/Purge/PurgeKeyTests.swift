@@ -3,7 +3,7 @@ import Testing
 
 @Suite struct PurgeKeyTests {
     private func matches(_ key: PurgeKey, _ targets: [String], host: String = "shop.example") -> [String] {
-        targets.filter { PurgeKey.matching(host: host, target: $0, tags: ["news"]).contains(key) }
+        targets.filter { PurgeKey.matching(host: host, target: $0).contains(key) }
     }
 
     @Test func aURLMatchesEverySpelling() {
@@ -22,15 +22,13 @@ import Testing
 
     @Test func deepPathsHaveFewKeys() {
         let deep = String(repeating: "/a", count: 500)
-        #expect(PurgeKey.matching(host: "a", target: deep, tags: []).count == 14)
+        #expect(PurgeKey.matching(host: "a", target: deep).count == 14)
         #expect(matches(.prefix(host: "shop.example", target: deep), [deep + "/b", "/a/a"]) == [deep + "/b"])
     }
 
-    @Test func onlyAnOperatorsTagCrossesHosts() {
-        let keys: [PurgeKey] = [
-            .tag("news"), .tag("news", host: "Shop.example:1"), .tag("news", host: ""), .tag("News"),
-        ]
-        #expect(keys.map { matches($0, ["/"]).count } == [1, 1, 0, 0])
+    @Test func anApplicationsTagIsBoundToItsHost() {
+        #expect(PurgeKey.tag("t", host: "A.:1") == .tag("t", host: "a"))
+        #expect(Set([PurgeKey.tag("t"), .tag("T"), .tag("t", host: ""), .tag("t", host: "a")]).count == 4)
     }
 
     @Test func keysAreTheSameInEveryRelease() {

@@ -41,15 +41,14 @@ package struct PurgeKey: Hashable, Sendable {
         key(.hostTag, host: normalized(host: host), tag.utf8)
     }
 
-    /// Returns every key except ``all`` that matches a response, given the host and target as the client sent them.
-    package static func matching(host: String, target: String, tags: [String]) -> [PurgeKey] {
+    /// Returns the URL and prefix keys of a response, given the host and target as the client sent them.
+    package static func matching(host: String, target: String) -> [PurgeKey] {
         let (host, segments) = (normalized(host: host), segments(of: target))
         let depth = min(segments.count { !$0.isEmpty }, maxPrefixSegments)
         var keys: [PurgeKey] = []
-        keys.reserveCapacity(2 + depth + 2 * tags.count)
+        keys.reserveCapacity(2 + depth)
         keys.append(key(.url, host: host, segments.joined(separator: [slash])))
         for count in 0...depth { keys.append(key(.prefix, host: host, segments[..<count].joined(separator: [slash]))) }
-        for tag in tags { keys += [Self.tag(tag), key(.hostTag, host: host, tag.utf8)] }
         return keys
     }
 

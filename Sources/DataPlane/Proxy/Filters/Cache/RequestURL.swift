@@ -39,7 +39,7 @@ struct RequestURL {
         let target: String = String(decoding: self.target, as: UTF8.self)
         var keys: [PurgeKey] = [self.exactKey(pool: pool)] + self.groupKeys(tags, pool: pool) + tags.map { .tag($0) }
         for host in [self.authority, self.forwardedHost] where !host.isEmpty {
-            keys += PurgeKey.matching(host: String(decoding: host, as: UTF8.self), target: target, tags: [])
+            keys += PurgeKey.matching(host: String(decoding: host, as: UTF8.self), target: target)
         }
         return keys
     }
