@@ -131,7 +131,7 @@ function poolRows(actions) {
   const button = make("button.fold", { type: "button" });
   const name = make("span");
   const algorithm = make("span.quiet.place");
-  const [cache, hitRate] = [make("p.reason"), hitRateMeter()];
+  const [cache, hitRate] = [make("p.quiet.hits"), hitRateMeter()];
   button.append(name);
   const [up, down] = [make("span"), make("span.quiet")];
   const states = make("span.states", {}, up, down);
