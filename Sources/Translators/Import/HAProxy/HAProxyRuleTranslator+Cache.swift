@@ -55,8 +55,8 @@ extension HAProxyRuleTranslator {
         var differences: [String] = [
             ImportedCache.credentialsAdvice,
             "Apus caches less: a response with ETag or Last-Modified but no lifetime needs cache.ttl",
-            "Apus also stores redirects, 404s, large bodies and any Vary if the backend gives them a lifetime: "
-                + "send Cache-Control: private to prevent that",
+            "Apus also stores redirects, 404s, large bodies, any Vary and Pragma: no-cache "
+                + "if the backend gives them a lifetime: send Cache-Control: private to prevent that",
         ]
         if maxAges.count > 1 { differences.append("the shortest max-age applies: add routes with their own max_ttl") }
         for advice in differences { diagnostics.add(.changed, origin.directive, at: origin.position, advice) }
