@@ -10,6 +10,7 @@ package final class RequestRules: Sendable {
         package var hasValidators: Bool = false
         /// Whether the request has a range, or a precondition that can fail.
         package var isRestricted: Bool = false
+        package var wantsStream: Bool = false
         /// Whether a header could make the backend serve another URL or method.
         package var hasOverride: Bool = false
 
@@ -83,6 +84,7 @@ package final class RequestRules: Sendable {
         default: break
         }
         let name: UnsafeRawBufferPointer = line.name
+        if line.isNamed("accept"), line.value.begins(with: "text/event-stream") { traits.wantsStream = true }
         if line.isNamed("user-agent") || name.begins(with: "accept") || name.begins(with: "sec-") { return false }
         if line.isNamed("if-none-match") || line.isNamed("if-modified-since") {
             traits.hasValidators = true

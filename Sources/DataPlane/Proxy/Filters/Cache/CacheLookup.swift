@@ -66,7 +66,7 @@ final class CacheLookup: FilterState {
     }
 
     private func role(_ context: FilterContext) -> CacheStore.Role {
-        guard context.method == .get, !self.traits.isRestricted else { return .passer }
+        guard context.method == .get, !self.traits.isRestricted, !self.traits.wantsStream else { return .passer }
         guard let wait = self.wait else { return .waiter }
         return switch wait.outcome {
         case .complete?, .abandoned?: wait.count < Self.maxWaits ? .waiter : .fetcher
