@@ -52,8 +52,9 @@ package final class CacheStore: Sendable {
         case .complete(let entry) where !self.isPurged(entry):
             self.put(.entry(entry), at: entry.key, from: fetch)
             if let vary = entry.vary { self.put(.variants(vary), at: fetch.key, from: fetch) }
-        case .unshareable: self.put(.unshareable, at: fetch.variantKey, from: fetch)
-        case .complete, .failed, .abandoned: break
+        case .unshareable where !self.hasRecentMark(for: fetch):
+            self.put(.unshareable, at: fetch.variantKey, from: fetch)
+        case .complete, .unshareable, .failed, .abandoned: break
         }
         self.shard(of: fetch.variantKey).state.withLock { shard in
             if case .failed = outcome, let slot = shard.slots[fetch.variantKey], slot.entry === fetch.expired {
@@ -65,6 +66,14 @@ package final class CacheStore: Sendable {
             if running === fetch || isOvertaken { shard.fetches[fetch.variantKey] = nil }
         }
         fetch.wakeWaiters(with: outcome)
+    }
+
+    /// Whether the key was just marked as unshareable, so that its many requests need not take the eviction lock.
+    private func hasRecentMark(for fetch: CacheFetch) -> Bool {
+        self.shard(of: fetch.variantKey).state.withLock { shard in
+            guard let slot = shard.slots[fetch.variantKey], case .unshareable = slot.content else { return false }
+            return fetch.startedAt < slot.fetchedAt + Freshness.second
+        }
     }
 
     /// Sets a key's content, unless a later fetch has already done so.
