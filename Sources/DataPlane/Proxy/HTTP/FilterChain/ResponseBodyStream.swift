@@ -51,6 +51,8 @@ struct ResponseBodyStream {
     var worker: Worker { self.exchange.worker }
     var isWritable: Bool { self.exchange.connection.isWritable }
 
+    var isEncrypted: Bool { self.exchange.connection.isSecure }
+
     /// Whether the backend has sent the whole response body.
     ///
     /// Always true for a response without a body.

@@ -98,7 +98,7 @@ private struct BodyCursor {
 
 private final class SuppliedBodySource: ResponseBodySource {
     /// The number of blocks sent before yielding to other connections.
-    private static let maxBlocksPerIteration: Int = 8
+    private static let maxBlocksPerIteration: Int = 4
 
     private var cursor: BodyCursor
 
@@ -109,14 +109,17 @@ private final class SuppliedBodySource: ResponseBodySource {
 
     func sendMore(to stream: ResponseBodyStream) {
         stream.restartIdleTimeout()
-        var count: Int = 0
-        while count < Self.maxBlocksPerIteration, stream.acceptsInput, let block = self.cursor.next() {
-            stream.add(block, isLast: self.cursor.length == 0)
-            count += 1
+        // TLS copies all that is queued, which a slow client would then hold.
+        let blocksPerFlush: Int = stream.isEncrypted ? 1 : Self.maxBlocksPerIteration
+        for count in 1...Self.maxBlocksPerIteration {
+            if stream.acceptsInput, let block = self.cursor.next() {
+                stream.add(block, isLast: self.cursor.length == 0)
+            }
+            if self.cursor.length == 0, stream.filter?.hasPendingWork != true { return stream.finish() }
+            guard count.isMultiple(of: blocksPerFlush) else { continue }
+            stream.flush()
+            guard stream.isStillSupplied(by: self), stream.acceptsInput else { return }
         }
-        if self.cursor.length == 0, stream.filter?.hasPendingWork != true { return stream.finish() }
-        stream.flush()
-        guard stream.isStillSupplied(by: self), stream.acceptsInput else { return }
         _ = stream.worker.eventLoop.assumeIsolated().scheduleTask(in: .zero) {
             if stream.isStillSupplied(by: self) { self.sendMore(to: stream) }
         }
