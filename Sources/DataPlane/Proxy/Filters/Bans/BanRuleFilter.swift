@@ -32,7 +32,7 @@ final class BanRuleOutcomeReporter: FilterState {
         guard completed.error != .banned else { return }
         let outcome = BanRuleOffenseTracker.Outcome(
             status: completed.status,
-            isLocalResponse: !completed.wasBackendPicked,
+            isLocalResponse: completed.isLocal,
             error: completed.error,
             cause: self.rejectionCause
         )

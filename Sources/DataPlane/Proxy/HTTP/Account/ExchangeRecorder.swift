@@ -83,7 +83,7 @@ enum ExchangeRecorder {
         let completed = CompletedRequest(
             status: exchange.stats.status,
             error: reason,
-            wasBackendPicked: exchange.backend != nil
+            isLocal: exchange.backend == nil && !exchange.stats.isSupplied
         )
         // Iterate by index: one filter state's `onComplete` may activate another state, which must be completed too.
         var index = 0

@@ -34,8 +34,8 @@ struct CompletedRequest {
     let status: Int
     /// The error with which Apus ended the request, if any.
     let error: LocalResponseReason?
-    /// Whether a backend was picked for the request.
-    let wasBackendPicked: Bool
+    /// Whether no backend was picked, and no filter supplied a backend's response.
+    let isLocal: Bool
 }
 
 /// Receives a request's body while it is forwarded, without delaying or changing it.
