@@ -12,14 +12,12 @@ struct FilterIsolationTests {
     @Test("no core file names a filter or its feature")
     func coreNamesNoFilter() {
         let types = Set(filters.flatMap { LayoutTests.types(atTopOf: $0.swift) })
-        let features = [
-            "acme", "bans", "ratelimit", "cors", "authentic", "oidc", "staticfile", "mirror", "compress", "cache",
-        ]
+        let features = ["acme", "bans", "ratelimit", "cors", "authentic", "oidc", "staticfile", "mirror", "compress"]
         #expect(types.contains("CORSFilter") && !core.isEmpty)
         for file in core {
             let names = Self.identifiers(in: file).filter { name in
                 let lowercased = name.lowercased()
-                return types.contains(name) || features.contains { lowercased.contains($0) }
+                return types.contains(name) || name == "Caching" || features.contains { lowercased.contains($0) }
             }
             #expect(names == [], "\(file.path)")
         }

@@ -1,4 +1,5 @@
 import Backends
+import Caching
 import NIOConcurrencyHelpers
 
 @testable import ClientLimits
@@ -14,6 +15,7 @@ extension ProxyHarness {
             (worker.requestBufferUsage.unrouted.bytes, "unrouted request bytes"),
             (worker.responseBufferUsage.bufferedBytes, "response bytes"),
             (worker.replayBufferUsage.bufferedBytes, "replay bytes"),
+            (resources.cache.store.memory.fetchBytes, "bytes of cache fetches"),
             (worker.filterResources.compressionScheduler.nodeBudget.bufferedBytes, "encoder bytes of the node"),
             (worker.http2Buffers.windowBudget?.reservedBytes ?? 0, "receive window bytes"),
             (worker.clients.capacity.connectionSemaphore.count, "connection slots"),
@@ -24,6 +26,7 @@ extension ProxyHarness {
         for worker in self.server.workers {
             counts += [
                 (worker.inFlightCount, "exchanges"), (worker.clients.connectionCount, "client connections"),
+                (worker.clients.backgroundCount, "background connections"),
                 (worker.filterResources.compressionScheduler.reservedEncoderBytes, "encoder bytes"),
             ]
         }

@@ -12,7 +12,10 @@ struct SimulatedMemory {
     init(_ harness: ProxyHarness, mebibytes: Int, percent: Int) {
         self.harness = harness
         let worker = harness.worker
-        let budgets = [worker.requestBufferUsage, worker.responseBufferUsage, worker.replayBufferUsage]
+        let budgets = [
+            worker.requestBufferUsage, worker.responseBufferUsage, worker.replayBufferUsage,
+            harness.server.listenerResources.cache.budget,
+        ]
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let memoryGuard = MemoryGuard(logger: logger) { [percent = self.percent] in
             budgets.reduce(percent.withLockedValue { $0 } * (mebibytes << 20) / 100) { $0 + $1.bufferedBytes }

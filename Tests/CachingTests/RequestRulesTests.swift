@@ -1,0 +1,41 @@
+import Caching
+import Testing
+
+@testable import ApusConfiguration
+
+struct RequestRulesTests {
+    private let rules = RequestRules(
+        Route.HeaderChanges(set: [
+            .init(name: "x-site", value: "${header:site}"), .init(name: "x-backend-key", value: "fixed"),
+            .init(name: "x-trace", value: "${request_id}/${cookie:team}"),
+        ]),
+        identityHeaders: ["remote-name"]
+    )
+
+    private func read(_ lines: String) -> (key: [UInt8], traits: RequestRules.Traits) {
+        var key: [UInt8] = []
+        let traits = withHead(lines) { rules.read($0, appendingTo: &key) }
+        return (key, traits)
+    }
+
+    @Test func credentialsAndOverrides() {
+        for name in ["Cookie", "AUTHORIZATION", "X_Api_Key", "private-token", "X-Forwarded-Client-Cert", "x.user2"] {
+            #expect(read("\(name): a").traits.hasCredentials, "\(name)")
+        }
+        for name in ["User-Agent", "Sec-Fetch-User", "X-Keyboard", "X-Author", "X-Backend-Key"] {
+            #expect(read("\(name): a").traits == RequestRules.Traits(), "\(name)")
+        }
+        #expect(read("X_Original_URL: /b").traits.hasOverride)
+    }
+
+    @Test func keyedHeaders() {
+        for name in [
+            "Host", "X-Forwarded-Prefix", "X_Forwarded_Host", "X-Forwarded-Ssl", "X-Site", "x_site", "Remote-Name",
+        ] {
+            #expect(read("\(name): a").key != read("\(name): A").key, "\(name)")
+            #expect(read("\(name): a").key == read("\(name.lowercased()): a").key, "\(name)")
+        }
+        #expect(read("X-Forwarded-For: a|X-Trace: a|Accept: a").key == read("").key)
+        #expect(rules.keyedVariables == [.cookie("team")])
+    }
+}

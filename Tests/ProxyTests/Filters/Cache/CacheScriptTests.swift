@@ -1,0 +1,216 @@
+import Caching
+import TestTraits
+import Testing
+
+@testable import ApusConfiguration
+@testable import EventLoops
+@testable import Proxy
+
+@Suite(.sockets) struct CacheScriptTests {
+    private final class Site {
+        let harness: ProxyHarness
+
+        init(_ route: String = "", pool: String = "", _ edit: (inout Configuration) -> Void = { _ in }) throws {
+            var configuration = try Self.configuration(route, pool: pool)
+            edit(&configuration)
+            harness = try ProxyHarness(configuration)
+        }
+
+        deinit { harness.end() }
+
+        static func configuration(_ route: String, pool: String = "", before: String = "") throws -> Configuration {
+            let yaml = """
+                listeners:
+                  web:
+                    address: "127.0.0.1:0"
+                    cache: {ttl: 1s, stale_if_error: 1m}
+                    routes: [\(before){match: {path: /edit}, pool: other, cache: off}, {pool: main\(route)}]
+                pools:
+                  main: {backends: ["192.0.2.9:1"], keepalive: 0, passive_health: off\(pool)}
+                  other: {backends: ["192.0.2.9:2"], keepalive: 0}
+                """
+            return try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil }
+        }
+
+        /// The number of requests that wait for a backend to accept them.
+        var fetches: Int { harness.connector.pendingConnects.count }
+
+        @discardableResult
+        func send(_ lines: String = "", to start: String = "GET /", host: String = "a") throws -> FakeConnection {
+            let client = try harness.client()
+            client.send("\(start) HTTP/1.1\r\nHost: \(host)\r\n\(lines)\r\n")
+            harness.settle()
+            return client
+        }
+
+        @discardableResult
+        func reply(parts: String...) throws -> FakeConnection {
+            let backend = try #require(try harness.accept())
+            for part in parts { backend.send(part) }
+            harness.settle()
+            return backend
+        }
+
+        @discardableResult
+        func respond(_ lines: String = "", status: Int = 200, body: String = "page") throws -> FakeConnection {
+            try reply(
+                parts:
+                    "HTTP/1.1 \(status) X\r\nConnection: close\r\n\(lines)Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
+            )
+        }
+
+        func fill(_ lines: String = "", status: Int = 200, body: String = "page") throws {
+            try send()
+            try respond(lines, status: status, body: body)
+        }
+
+        func isHit() throws -> Bool { try send().text.contains("Cache-Status: apus; hit\r\n") }
+    }
+
+    @Test func hitsServeRangesAndConditions() throws {
+        let (site, body) = (try Site(), (0..<30_000).map { "\($0)," }.joined())
+        try site.fill("ETag: W/\"1\"\r\n", body: body)
+        let part = MarkingBackend.parse(try site.send("Range: bytes=65530-165000\r\n").text)
+        let isSame = part.body.utf8.elementsEqual(body.utf8.prefix(165_001).dropFirst(65_530))
+        #expect(isSame && part.headers["content-range"] == "bytes 65530-165000/168890")
+        let requests = [
+            "If-None-Match: \"1\"", "If-Match: \"1\"", "Range: bytes=200000-", "Range: bytes=0-1\r\nIf-Range: W/\"1\"",
+        ]
+        #expect(
+            try requests.map { try site.send($0 + "\r\n").text.prefix(12).suffix(3) } == ["304", "412", "416", "200"]
+        )
+        #expect(try site.send(to: "HEAD /").text.hasSuffix("\r\n\r\n") && site.fetches == 0)
+    }
+
+    @Test(arguments: [
+        "\r\nuntil close", "Content-Length: 9\r\n\r\ncut", "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n",
+        "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nSum: 1\r\n\r\n",
+    ])
+    func doubtfulBodiesAreNotShared(rest: String) throws {
+        let site = try Site()
+        for _ in 0..<3 { try site.send() }
+        try site.reply(parts: "HTTP/1.1 200 OK\r\nConnection: close\r\n\(rest)").finish()
+        site.harness.settle()
+        #expect(site.fetches == 2)
+    }
+
+    @Test func unshareableResponsesAreNotSerialized() throws {
+        let site = try Site()
+        let first = try site.send()
+        try site.respond("Set-Cookie: a=b\r\n")
+        for _ in 0..<3 { try site.send("If-None-Match: \"own\"\r\n") }
+        #expect(first.text.contains("apus; fwd=miss; detail=set-cookie\r\n") && site.fetches == 3)
+        #expect(try site.respond().text.contains("\"own\"") && site.isHit())
+    }
+
+    @Test func eventStreamsDoNotWait() throws {
+        let site = try Site()
+        for _ in 0..<2 { try site.send("Accept: text/event-stream\r\n") }
+        #expect(site.fetches == 2)
+    }
+
+    @Test func waitingEndsAndUsesUpNoTimeout() throws {
+        let site = try Site(", timeouts: {request: 7s}")
+        try site.send()
+        try site.harness.accept()
+        let waiter = try site.send()
+        site.harness.advanceTime(.milliseconds(4_900))
+        #expect(site.fetches == 0)
+        site.harness.advanceTime(.milliseconds(200))
+        let backend = try site.reply()
+        site.harness.advanceTime(.seconds(3))
+        backend.send("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\npage")
+        site.harness.settle()
+        #expect(waiter.text.hasSuffix("page"))
+    }
+
+    @Test(arguments: [false, true]) func theFirstClientHoldsNobodyUp(leaves: Bool) throws {
+        let site = try Site(pool: ", abort_on_close: true")
+        let (first, waiter) = (try site.send(), try site.send())
+        if leaves { first.finish() } else { first.pause() }
+        try site.reply(parts: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\np", "a", "ge")
+        #expect(waiter.text.hasSuffix("page") && site.fetches == 0)
+    }
+
+    @Test func fetchesWithoutAClientAreBounded() throws {
+        let site = try Site()
+        try site.send("Cookie: a=b\r\n").close()
+        site.harness.settle()
+        #expect(site.harness.inFlight == [0])
+        for page in 0..<130 { try site.send(to: "GET /\(page)").close() }
+        site.harness.settle()
+        #expect(site.harness.inFlight == [128] && site.harness.worker.clientCount == 0)
+        site.harness.worker.beginDraining()
+        site.harness.settle()
+        #expect(site.harness.heldResources == [])
+    }
+
+    @Test func aCookieInARevalidationReachesOnlyItsClient() throws {
+        let site = try Site()
+        try site.fill("ETag: \"1\"\r\n")
+        site.harness.advanceTime(.seconds(2))
+        let (first, waiter) = (try site.send(), try site.send())
+        try site.respond("Set-Cookie: a=b\r\n", status: 304, body: "")
+        #expect(first.text.contains("Set-Cookie: a=b") && first.text.hasSuffix("page"))
+        #expect(waiter.text.isEmpty && site.fetches == 1)
+    }
+
+    @Test func staleResponsesHideAndCountFailures() throws {
+        let site = try Site()
+        try site.fill()
+        site.harness.advanceTime(.seconds(2))
+        let first = try site.send()
+        try site.respond(status: 429)
+        #expect(try [first, site.send()].allSatisfy { $0.text.contains("detail=stale") } && site.fetches == 0)
+        site.harness.advanceTime(.seconds(1))
+        for _ in 0..<2 { try site.send() }
+        #expect(site.fetches == 1 && site.harness.pool.metrics.hiddenFailures == 4)
+        try site.respond(status: 403)
+        #expect(try site.send().text.isEmpty)
+    }
+
+    @Test func onlyAChangedRouteLosesItsResponses() throws {
+        let site = try Site()
+        try site.fill()
+        try site.harness.reload(
+            Site.configuration(", timeouts: {idle: 9s}", before: "{match: {host: b}, pool: main}, ")
+        )
+        #expect(try site.isHit())
+        try site.harness.reload(Site.configuration(", match: {host: a}"))
+        #expect(try !site.isHit())
+    }
+
+    @Test func storedErrorsGetTheErrorPage() throws {
+        let site = try Site(", intercept_errors: [404]")
+        try site.fill("Cache-Control: max-age=9\r\n", status: 404)
+        #expect(try site.send().text.hasSuffix("404 Not Found\n"))
+    }
+
+    @Test(arguments: ["a", "b"], ["shop", "blog"]) func applicationsPurgeTheirHostAndTenant(
+        host: String,
+        namespace: String
+    ) throws {
+        let site = try Site {
+            ($0.pools[0].origin, $0.pools[1].origin) = ("ingress shop/web", "ingress \(namespace)/editor")
+        }
+        try site.fill("Cache-Groups: \"news\"\r\n")
+        try site.send(to: "POST /edit", host: host)
+        try site.respond("Cache-Group-Invalidation: \"news\"\r\n")
+        #expect(try site.isHit() == (host != "a" || namespace != "shop"))
+    }
+
+    @Test(arguments: [200, 403]) func successfulChangesDeleteTheirURL(status: Int) throws {
+        let site = try Site()
+        try site.fill()
+        try site.send(to: "DELETE /")
+        try site.respond(status: status)
+        #expect(try site.isHit() == (status == 403))
+    }
+
+    @Test(arguments: [70, 82]) func theCacheGivesWayToTheNode(percent: Int) throws {
+        let site = try Site()
+        try site.fill()
+        _ = SimulatedMemory(site.harness, mebibytes: 64, percent: percent)
+        #expect(try site.isHit() == (percent == 70))
+    }
+}
