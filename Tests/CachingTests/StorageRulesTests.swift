@@ -54,6 +54,8 @@ struct StorageRulesTests {
         "CC: max-age=5, no-cache|ETag: \"a\"": "0 0 0",
         "CC: max-age=0|ETag: \"a\"": "0 0 0",
         "CC: no-cache": "expired", "CC: max-age=-1": "expired", "Expires: 0": "expired",
+        "CC: max-age=9|X-Accel-Expires: 2": "2 12 102", "X-Accel-Expires: @1": "no-store",
+        "X-Accel-Buffering: no": "stream",
         "Pragma: no-cache": "no-lifetime",
         "CC: public|CC: Private=\"x\"": "private", "CC: max-age=5;private": "private",
         "CC: no-store": "no-store", "CC: x=\"a, private": "no-store", "X-Accel-Expires: 0": "no-store",

@@ -7,7 +7,8 @@ struct ResponseHeaders {
     private(set) var control: CacheControl = CacheControl()
     /// The directives for CDNs, which can only restrict this cache.
     private var cdnControl: CacheControl = CacheControl()
-    private var hasZeroAccelExpires: Bool = false
+    /// The most seconds that `X-Accel-Expires` allows; its other forms count as 0.
+    private(set) var accelExpires: Int?
     private(set) var hasPragmaNoCache: Bool = false
     /// `Date` and `Expires` in Unix seconds; an invalid `Expires` lies in the past (RFC 9111 section 5.3).
     private(set) var date: Int?
@@ -33,7 +34,7 @@ struct ResponseHeaders {
     /// Whether a header for proxies or CDNs forbids caching, whatever `Cache-Control` allows.
     var forbidsProxies: Bool {
         let cdn: CacheControl = self.cdnControl
-        return self.hasZeroAccelExpires || cdn.noStore || cdn.isPrivate || cdn.noCache
+        return self.accelExpires == 0 || cdn.noStore || cdn.isPrivate || cdn.noCache
             || cdn.sharedMaxAge ?? cdn.maxAge == 0
     }
 
@@ -41,7 +42,9 @@ struct ResponseHeaders {
         switch line.lowercaseName {
         case "cache-control": self.control.read(line.value)
         case "cdn-cache-control": self.cdnControl.read(line.value)
-        case "x-accel-expires": if CacheControl.seconds(line.value) == 0 { self.hasZeroAccelExpires = true }
+        case "x-accel-expires":
+            self.accelExpires = min(self.accelExpires ?? .max, CacheControl.seconds(line.value) ?? 0)
+        case "x-accel-buffering": if line.tokens == ["no"] { self.isStream = true }
         case "pragma": if line.tokens.contains("no-cache") { self.hasPragmaNoCache = true }
         case "date": self.date = HTTPDate.parse(line.value)
         case "expires": self.expires = min(self.expires ?? .max, HTTPDate.parse(line.value, isStrict: true) ?? 0)

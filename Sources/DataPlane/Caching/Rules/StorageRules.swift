@@ -73,6 +73,7 @@ package struct StorageRules: Sendable {
         let ttl: Duration? = headers.hasPragmaNoCache ? nil : self.settings.ttl[status]
         guard var remaining = lifetime.map({ Duration.seconds($0 - age) }) ?? ttl else { throw .noLifetime }
         if let limit = self.settings.maxTTL { remaining = min(remaining, limit) }
+        if let limit = headers.accelExpires { remaining = min(remaining, .seconds(limit)) }
 
         let allowsStale: Bool = !control.mustRevalidate && !control.noCache
         let usesConfiguredWindows: Bool = !hasCredentials && control.sharedMaxAge == nil && lifetime != 0
