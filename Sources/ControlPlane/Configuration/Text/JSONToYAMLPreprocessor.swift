@@ -4,29 +4,30 @@
 /// colon.
 struct JSONToYAMLPreprocessor {
     private var remainingInput: Substring.UnicodeScalarView
-    private var output = String.UnicodeScalarView()
+    /// Not a `UnicodeScalarView`, whose `+=` copies all of its contents.
+    private var output: String = ""
 
     /// Returns equivalent YAML, or nil if the text contains anything but JSON tokens.
     static func convertToYAML(_ json: String) -> String? {
         let first = json.unicodeScalars.first { $0 > " " }
         guard first == "[" || first == "{" else { return nil }
         var adapter = Self(remainingInput: json[...].unicodeScalars)
-        return adapter.copyTokens() ? String(adapter.output) : nil
+        return adapter.copyTokens() ? adapter.output : nil
     }
 
     private mutating func copyTokens() -> Bool {
-        var whitespace = String.UnicodeScalarView()
+        var whitespace: String = ""
         var previous: Unicode.Scalar = "["
         while let scalar = self.remainingInput.popFirst() {
             if " \t\r\n".unicodeScalars.contains(scalar) {
-                whitespace.append(scalar == "\t" ? " " : scalar)
+                whitespace.unicodeScalars.append(scalar == "\t" ? " " : scalar)
                 continue
             }
             if scalar != ":" || previous != "\"" {
                 self.output += whitespace
                 whitespace.removeAll()
             }
-            self.output.append(scalar)
+            self.output.unicodeScalars.append(scalar)
             if scalar == "\"" {
                 guard "[{,:".unicodeScalars.contains(previous), self.copyString() else { return false }
             } else if !"[]{},:0123456789+-.Etruefalsenull".unicodeScalars.contains(scalar) {
@@ -45,10 +46,12 @@ struct JSONToYAMLPreprocessor {
             guard let scalar = self.remainingInput.popFirst(), scalar >= " " else { return false }
             switch scalar.value {
             case 0x7F...0x9F, 0x2028, 0x2029, 0xFFFE, 0xFFFF: self.appendEscape(forCodePoint: scalar.value)
-            default: self.output.append(scalar)
+            default: self.output.unicodeScalars.append(scalar)
             }
             if scalar == "\"" { return true }
-            if scalar == "\\", let escaped = self.remainingInput.popFirst() { self.output.append(escaped) }
+            if scalar == "\\", let escaped = self.remainingInput.popFirst() {
+                self.output.unicodeScalars.append(escaped)
+            }
         }
     }
 
@@ -73,6 +76,6 @@ struct JSONToYAMLPreprocessor {
 
     private mutating func appendEscape(forCodePoint value: UInt32) {
         let digits = String(value, radix: 16)
-        self.output += "\\U\(String(repeating: "0", count: 8 - digits.count))\(digits)".unicodeScalars
+        self.output += "\\U\(String(repeating: "0", count: 8 - digits.count))\(digits)"
     }
 }
