@@ -6,7 +6,7 @@ struct CodeTests {
 
     @Test("pure modules use no clock, no random source and no output of their own", arguments: CodeRules.impure)
     func pureModulesStayPure(call: String) {
-        let pure = tree.sources.filter { PureModules.names.contains($0.target) }
+        let pure = tree.sources.filter { Words.occurs(call, in: $0.text) && PureModules.names.contains($0.target) }
         #expect(offences(in: pure) { Words.contains(call, in: $0) } == [])
     }
 
@@ -43,15 +43,15 @@ struct CodeTests {
             "electionTable.acquire(", "acquire(stickyBackend:", "acquire(key:", "acquire(hashKey:", "BackendLease(",
         ]
         let users = tree.sources.filter { file in
-            !file.path.contains("/Balancing/")
-                && file.swift.code.contains { line in calls.contains { line.contains($0) } }
+            !file.path.contains("/Balancing/") && calls.contains { Words.occurs($0, in: file.text) }
+                && file.swift.code.contains { line in calls.contains { Words.occurs($0, in: line) } }
         }
         #expect(!users.isEmpty && users.allSatisfy { $0.path.hasPrefix("Sources/DataPlane/Proxy/Pools/PoolAdmission") })
     }
 
     @Test("blocking work uses the queue of its resource", arguments: ["NIOThreadPool.singleton", "global().async {"])
     func noSharedThreadPool(call: String) {
-        #expect(offences(in: tree.sources) { $0.contains(call) } == [])
+        #expect(offences(in: tree.sources) { Words.occurs(call, in: $0) } == [])
     }
 
     private func offences(in files: [SourceTree.File], where isWrong: (String) -> Bool) -> [String] {
@@ -80,7 +80,7 @@ enum CodeRules {
 
     /// Whether a line has a postfix `!`: forced unwrapping, `try!`, `as!` or an implicitly unwrapped type.
     static func forces(_ line: String) -> Bool {
-        guard line.utf8.contains(UInt8(ascii: "!")) else { return false }
+        guard Words.occurs("!", in: line) else { return false }
         let bytes = Array(line.utf8)
         return bytes.indices.dropFirst().contains { index in
             guard bytes[index] == UInt8(ascii: "!") else { return false }

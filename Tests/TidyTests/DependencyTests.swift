@@ -86,6 +86,7 @@ enum Imports {
     /// Imports in the file's order, whatever attributes, access and kind they carry.
     static func modules(of text: SwiftText) -> [Module] {
         text.code.enumerated().compactMap { index, line in
+            guard Words.occurs("import", in: line) else { return nil }
             let words = line.split(whereSeparator: \.isWhitespace)
             guard let position = words.firstIndex(of: "import"), position + 1 < words.count,
                 words[..<position].allSatisfy({ $0.hasPrefix("@") || accessWords.contains(String($0)) })

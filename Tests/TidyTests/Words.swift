@@ -2,9 +2,12 @@ import Glibc
 
 /// Searches lines for words and phrases, using libc as a fast prefilter.
 enum Words {
+    /// Whether `needle` occurs anywhere in `text`; many times faster than `String.contains`.
+    static func occurs(_ needle: String, in text: String) -> Bool { strstr(text, needle) != nil }
+
     /// Whether `needle` occurs in `line` at word boundaries.
     static func contains(_ needle: String, in line: String) -> Bool {
-        guard strstr(line, needle) != nil else { return false }
+        guard occurs(needle, in: line) else { return false }
         let line = Array(line.utf8)
         let needle = Array(needle.utf8)
         guard let first = needle.first, let last = needle.last, line.count >= needle.count else { return false }
