@@ -464,12 +464,15 @@ if isOn("APUS_STRICT") {
 // In debug builds, optimize the modules that run long simulations, but keep assertions. APUS_DEBUG=1 turns this off.
 if !isOn("APUS_DEBUG"), !isOn("APUS_FUZZ") {
     let simulating = [
-        "Balancing", "Certificates", "CertificatesTests", "ClusterLimits", "Gossip", "Multiplexing", "HTTPWire",
-        "Health", "Simulation",
-        "TestSupport",
+        "Balancing", "Base", "Certificates", "CertificatesTests", "ClusterLimits", "Gossip", "Multiplexing", "HTTPWire",
+        "Health", "Simulation", "TestSupport",
     ]
     for target in swiftTargets where simulating.contains(target.name) {
         target.swiftSettings?.append(.unsafeFlags(["-O", "-assert-config", "Debug"], .when(configuration: .debug)))
+        // The code under test keeps its exclusivity checks.
+        if target.name == "Simulation" {
+            target.swiftSettings?.append(.unsafeFlags(["-enforce-exclusivity=unchecked"]))
+        }
     }
 }
 
