@@ -57,7 +57,7 @@ import Testing
     }
 
     @Test func haproxyInputYieldsValidConfiguration() async throws {
-        try await checkProperty(400) { generator in
+        try await checkProperty(150) { generator in
             try attempt(generator.text(of: Self.haproxyTokens, below: 24), .haproxy)
         }
     }

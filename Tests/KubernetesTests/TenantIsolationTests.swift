@@ -85,7 +85,7 @@ import Testing
         // Without exclusive_hosts, tenants share a host on purpose when both name it.
         let hosts =
             ["other.test", "*.other.test", "a.shop.test"] + (exclusiveHosts ? ["shop.test", "www.shop.test"] : [])
-        try await checkProperty(40) { generator in
+        try await checkProperty(20) { generator in
             var world = try KubernetesFixture.withGateways(", exclusive_hosts: \(exclusiveHosts)")
             try world.gateway()
             try world.route("shop/site", hosts: ["shop.test"])

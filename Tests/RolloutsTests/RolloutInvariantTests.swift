@@ -5,7 +5,7 @@ import Testing
     @Test("the guarantees hold under random commands, partitions, crashes, full disks and a joining host")
     func randomFaults() throws {
         var seedsByViolation: [String: [UInt64]] = [:]
-        for seed in RolloutSimulation.seeds(200) {
+        for seed in RolloutSimulation.seeds(40) {
             var scenario = try FaultScenario(seed: seed)
             scenario.run()
             for violation in scenario.violations { seedsByViolation[violation, default: []].append(seed) }

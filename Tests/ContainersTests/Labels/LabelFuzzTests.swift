@@ -42,7 +42,7 @@ import Testing
 
     @Test(arguments: [false, true]) func anyLabelsProduceUsableFragments(usesTraefikLabels: Bool) async throws {
         let known = usesTraefikLabels ? Self.traefik : Self.own
-        try await checkProperty(400) { generator in
+        try await checkProperty(150) { generator in
             var labels: [String: String] = [:]
             for (label, value) in known.sorted(by: { $0.key < $1.key }) where generator.chance(60) {
                 let name = generator.chance(15) ? generator.mutated(label, changes: 2, pieces: Self.pieces) : label

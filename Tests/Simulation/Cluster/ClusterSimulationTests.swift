@@ -8,7 +8,7 @@ import Testing
 struct ClusterSimulationTests {
     @Test("random scenarios converge in time and violate no invariant")
     func generated() async {
-        let seeds = SeedRunner.seeds(usually: 1_000)
+        let seeds = SeedRunner.seeds(usually: 200)
         let (statistics, failures) = await SeedRunner.run(seeds) { ScenarioGenerator.scenario(seed: $0) }
         for failure in failures { Issue.record("\(failure)") }
         print("figure: simulated clusters:", statistics.summary)

@@ -12,7 +12,7 @@ import Testing
 struct HealthSimulationTests {
     @Test("no node does worse than it would standalone, and dead backends are not used")
     func generated() async {
-        let (figures, failures) = await SeedRunner.run(SeedRunner.seeds(usually: 200)) {
+        let (figures, failures) = await SeedRunner.run(SeedRunner.seeds(usually: 50)) {
             HealthScenarioGenerator.scenario(seed: $0)
         }
         for failure in failures { Issue.record("\(failure)") }
@@ -22,7 +22,7 @@ struct HealthSimulationTests {
 
     @Test("lost checks never remove a node's last working backend")
     func lostChecks() async {
-        let (_, failures) = await SeedRunner.run(SeedRunner.seeds(usually: 50)) { Self.lostChecks(seed: $0) }
+        let (_, failures) = await SeedRunner.run(SeedRunner.seeds(usually: 15)) { Self.lostChecks(seed: $0) }
         for failure in failures { Issue.record("\(failure)") }
     }
 

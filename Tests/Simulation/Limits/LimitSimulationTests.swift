@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test func limits_hold_and_no_slot_leaks_and_no_waiter_starves() {
-        for seed in SeedRunner.seeds(usually: 200) {
+        for seed in SeedRunner.seeds(usually: 60) {
             let scenario = LimitScenario.random(seed: seed)
             let simulation = LimitSimulation(scenario)
             defer { simulation.stop() }

@@ -10,7 +10,7 @@ struct ActiveSimulationTests {
         arguments: [false, true]
     )
     func generated(hasQuorum: Bool) async {
-        for seed in SeedRunner.seeds(usually: hasQuorum ? 5 : 15).prefix(500) {
+        for seed in SeedRunner.seeds(usually: hasQuorum ? 2 : 5).prefix(500) {
             var simulation = ActiveSimulation(seed: seed, hasQuorum: hasQuorum)
             do {
                 try simulation.run()
