@@ -30,7 +30,7 @@ package struct RandomResponse {
         "Content-Type: text/plain\r\n", "Content-Type: text/html; charset=utf-8\r\n",
         "Location: http://a.test/api/a\r\n",
         "Location: /a\r\n", "Set-Cookie: user=a; Path=/api; Domain=a.test\r\n", "ETag: \"1\"\r\n",
-        "Cache-Control: no-store\r\n",
+        "Cache-Control: no-store\r\n", "Cache-Control: public, max-age=1, stale-while-revalidate=60\r\n",
         "X-A: 1\r\n", "Remote-User: a\r\n", "Connection: close\r\n", "Connection: keep-alive, x-a\r\n", "Vary: *\r\n",
         "Content-Encoding: gzip\r\n", "Access-Control-Allow-Origin: *\r\n",
         "x-b: \(String(repeating: "b", count: 5_000))\r\n",
