@@ -21,6 +21,8 @@ RESPONSES = {
     "public": "200 OK\r\nCache-Control: public, max-age=600",
     "private": "200 OK\r\nCache-Control: private, max-age=600",
     "cookie": "200 OK\r\nCache-Control: public, max-age=600\r\nSet-Cookie: id=1",
+    "stream": "200 OK\r\nX-Accel-Buffering: no",
+    "expired": "200 OK\r\nX-Accel-Expires: @1",
     "missing": "404 Not Found",
     "error": "500 Error",
 }
