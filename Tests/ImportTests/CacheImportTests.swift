@@ -12,6 +12,7 @@ import Testing
         try nginx(
             """
             proxy_cache_path /cache keys_zone=pages:1m inactive=2h;
+            map $http_x_forwarded_for $office { 10.0.0.9 1; } map $office $site { 1 inside; }
             server { root /www; location / { try_files $uri $uri/ @app; }
                 location @app { proxy_cache pages; \(directives) proxy_pass http://10.0.0.1; } }
             """
@@ -59,6 +60,8 @@ import Testing
         "proxy_no_cache $upstream_http_x_private;", "proxy_cache_bypass $remote_user;",
         "proxy_cache_key $request_uri$remote_addr;", "proxy_cache_key $uri$slice_range;",
         "proxy_ignore_headers Cache-Control;", "proxy_ignore_headers Set-Cookie;",
+        "proxy_cache_key $uri$http_x_real_ip;", "proxy_cache_key $uri$site;", "proxy_no_cache $site;",
+        "proxy_cache_bypass $http_forwarded;",
         "auth_request_set $user $upstream_http_x_user; proxy_no_cache $user;",
         "set $skip 1; if ($arg_a) { break; } set $skip 0; proxy_no_cache $skip;",
     ])
@@ -74,6 +77,7 @@ import Testing
     @Test(arguments: [
         (use, ""), ("\(use) if { rand(2) 0 }\n\(store)", ""), ("\(use)\n\(store) if { path_beg /a }", ""),
         ("\(use)\nhttp-response set-header Cache-Control private\n\(store)", ""),
+        ("\(use) unless { hdr(X-Forwarded-Host) a }\n\(store)", ""),
         ("\(use) unless { hdr(x-skip) 1 }\n\(store)", "http-request set-header X-Skip 1"),
     ])
     func haproxyCacheStaysOff(rules: String, frontend: String) throws {

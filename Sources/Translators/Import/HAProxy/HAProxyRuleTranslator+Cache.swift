@@ -102,6 +102,9 @@ extension HAProxyRuleTranslator {
             guard !condition.hasUnknownCondition, !rule.dependsOnChanges(by: earlier, in: section),
                 rule.words[0] == "http-request" || readsOnlyLastingValues(rule)
             else { throw .init(rule.origin, ImportedCache.bypassAdvice) }
+            if ForwardingHeaderFinder(mapsByName: mapTranslator.mapsByName).finds(in: condition) {
+                throw .init(rule.origin, ForwardingHeaderFinder.cacheAdvice)
+            }
             conditions.append(rule == line ? condition : .not(condition))
         }
         return .all(conditions)

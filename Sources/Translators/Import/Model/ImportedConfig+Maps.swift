@@ -3,18 +3,18 @@ import ApusConfiguration
 extension ImportedConfig {
     /// Adds the maps that are referenced, directly or through other maps.
     mutating func add(maps: [String: Settings]) {
-        var wanted = referencedMapNames(
+        var wanted = Self.referencedMapNames(
             in: listeners.flatMap { $0.templateStrings } + pools.flatMap { Setting.mapping($0.settings).allStrings }
         )
-        wanted += referencedMapNames(in: Setting.mapping(settings).allStrings)
+        wanted += Self.referencedMapNames(in: Setting.mapping(settings).allStrings)
         while let name = wanted.popLast() {
             guard let map = maps[name], settings[["maps", name]] == nil else { continue }
             settings[["maps", name]] = .mapping(map)
-            wanted += referencedMapNames(in: Setting.mapping(map).allStrings)
+            wanted += Self.referencedMapNames(in: Setting.mapping(map).allStrings)
         }
     }
 
-    private func referencedMapNames(in texts: [String]) -> [String] {
+    static func referencedMapNames(in texts: [String]) -> [String] {
         texts.filter { $0.contains("${map:") }.flatMap { text in
             text.matches(of: #/\$\{map:([^}|]+)/#).map { String($0.output.1) }
         }

@@ -12,6 +12,14 @@ struct NginxCacheVariables {
     /// The template variables that Apus omits from its cache key.
     private static let unkeyedTemplates: [String] = ["${client_ip}", "${client_port}", "${request_id}"]
 
+    /// A finder that knows the file's maps and those generated so far.
+    var forwardingHeaders: ForwardingHeaderFinder {
+        let written: [(String, Settings)] = scope.mapsByVariable.map {
+            (NginxMapTranslator.mapName(of: $0.key), $0.value)
+        }
+        return ForwardingHeaderFinder(mapsByName: scope.generatedMaps.mapsByName.merging(written) { $1 })
+    }
+
     /// The condition that an argument of `proxy_cache_bypass` is neither empty nor `0`.
     func isSet(_ text: String, at position: FilePosition) -> ConditionExpression {
         condition(on: text) { value in

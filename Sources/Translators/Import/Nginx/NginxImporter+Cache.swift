@@ -49,13 +49,17 @@ extension NginxImporter {
         let isOff: ConditionExpression = variables.condition(on: cache.firstArgument) {
             ["", "off"].contains($0) ? .constant(true) : $0 == zone ? .constant(false) : .unknown($0)
         }
-        guard !isOff.hasUnknownCondition else { throw .init(cache.origin, ImportedCache.bypassAdvice) }
-        var conditions: [ConditionExpression] = [isOff]
+        var tests: [(NginxDirective, ConditionExpression)] = [(cache, isOff)]
         for directive in scope.allDirectives("proxy_cache_bypass") + scope.allDirectives("proxy_no_cache") {
-            for condition in directive.arguments.map({ variables.isSet($0, at: directive.position) }) {
-                guard !condition.hasUnknownCondition else { throw .init(directive.origin, ImportedCache.bypassAdvice) }
-                if !conditions.contains(condition) { conditions.append(condition) }
+            tests += directive.arguments.map { (directive, variables.isSet($0, at: directive.position)) }
+        }
+        var conditions: [ConditionExpression] = []
+        for (directive, condition) in tests where !conditions.contains(condition) {
+            if condition.hasUnknownCondition { throw .init(directive.origin, ImportedCache.bypassAdvice) }
+            if variables.forwardingHeaders.finds(in: condition) {
+                throw .init(directive.origin, ForwardingHeaderFinder.cacheAdvice)
             }
+            conditions.append(condition)
         }
         return .any(conditions)
     }
@@ -100,11 +104,15 @@ extension NginxImporter {
 
     private func applyCacheKey(to settings: inout Settings, in scope: NginxScope) throws(ImportedCache.Unsupported) {
         guard let key = scope.lastDirective("proxy_cache_key") else { return }
-        guard let templates = NginxCacheVariables(scope: scope).templates(forKey: key.firstArgument) else {
+        let variables: NginxCacheVariables = NginxCacheVariables(scope: scope)
+        guard let templates = variables.templates(forKey: key.firstArgument) else {
             throw .init(
                 key.origin,
                 "this key has no equivalent; make the backend send Vary or private, then set 'cache'"
             )
+        }
+        if variables.forwardingHeaders.finds(in: templates) {
+            throw .init(key.origin, ForwardingHeaderFinder.cacheAdvice)
         }
         if !templates.isEmpty {
             settings[["request_headers", "set", Self.cacheVariantHeader]] = .text(templates.joined(separator: ";"))
