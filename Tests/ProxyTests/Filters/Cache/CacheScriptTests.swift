@@ -24,6 +24,7 @@ import Testing
                   web:
                     address: "127.0.0.1:0"
                     cache: {ttl: 1s, stale_if_error: 1m}
+                    trusted_proxies: [192.0.2.1]
                     routes: [\(before){match: {path: /edit}, pool: other, cache: off}, {pool: main\(route)}]
                 pools:
                   main: {backends: ["192.0.2.9:1"], keepalive: 0, passive_health: off\(pool)}
@@ -107,6 +108,17 @@ import Testing
         let site = try Site()
         for _ in 0..<2 { try site.send("Accept: text/event-stream\r\n") }
         #expect(site.fetches == 2)
+    }
+
+    @Test(arguments: ["X-Forwarded-Host: shop.example, b\r\n", "Forwarded: for=203.0.113.1;host=shop.example\r\n"])
+    func purgesFindTheHostThatAProxyReports(lines: String) throws {
+        let site = try Site()
+        try site.send(lines)
+        try site.respond()
+        for host in ["other.example", "shop.example"] {
+            site.harness.server.purgeCache([.url(host: host, target: "/")])
+            #expect(try site.send(lines).text.isEmpty == (host == "shop.example"))
+        }
     }
 
     @Test func waitingEndsAndUsesUpNoTimeout() throws {

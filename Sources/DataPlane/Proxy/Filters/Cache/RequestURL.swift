@@ -6,10 +6,12 @@ import Routing
 
 /// The URL that a client asked for, by which its response is keyed and purged.
 struct RequestURL {
+    private static let maxForwardedHosts: Int = 8
+
     /// The host by which the request was routed.
     private var authority: [UInt8] = []
-    /// The host that a trusted proxy has reported, if it differs.
-    private var forwardedHost: [UInt8] = []
+    /// The hosts that trusted proxies have reported, separated by commas.
+    private var forwardedHosts: [UInt8] = []
     /// The path and the query.
     private var target: [UInt8] = []
 
@@ -21,8 +23,10 @@ struct RequestURL {
         self.target.removeAll(keepingCapacity: true)
         self.target += request.path
         if head.hasQuery { self.target += UnsafeRawBufferPointer(rebasing: bytes[head.path.end..<head.target.end]) }
-        let isForwarded: Bool = request.trustedProxies != nil && !request.requestedHost.elementsEqual(self.authority)
-        self.forwardedHost = isForwarded ? Array(request.requestedHost) : []
+        self.forwardedHosts = []
+        guard request.trustedProxies != nil else { return }
+        self.forwardedHosts =
+            Array(request.requestedHost) + ",".utf8 + request.parser.joinedValues(of: "x-forwarded-host", in: bytes)
     }
 
     /// Appends the URL to a key, without the query, which counts only as the backend receives it.
@@ -31,14 +35,15 @@ struct RequestURL {
         key += self.authority
         key += request.path
         key += UnsafeRawBufferPointer("\r\n")
-        if !self.forwardedHost.isEmpty { self.forwardedHost.withUnsafeBytes { key.appendLine("public host", $0) } }
+        if !self.forwardedHosts.isEmpty { self.forwardedHosts.withUnsafeBytes { key.appendLine("public hosts", $0) } }
     }
 
     /// Returns all keys that purge the response.
     func purgeKeys(tags: [String], pool: PerLoopPoolState?) -> [PurgeKey] {
         let target: String = String(decoding: self.target, as: UTF8.self)
         var keys: [PurgeKey] = [self.exactKey(pool: pool)] + self.groupKeys(tags, pool: pool) + tags.map { .tag($0) }
-        for host in [self.authority, self.forwardedHost] where !host.isEmpty {
+        let forwarded: [ArraySlice<UInt8>] = self.forwardedHosts.split { ", \t".utf8.contains($0) }
+        for host in Set([self.authority[...]] + forwarded.prefix(Self.maxForwardedHosts)) {
             keys += PurgeKey.matching(host: String(decoding: host, as: UTF8.self), target: target)
         }
         return keys
