@@ -121,6 +121,14 @@ import Testing
         }
     }
 
+    @Test func aProxyHeaderIsPartOfTheKey() throws {
+        let site = try Site(pool: ", send_proxy: v1")
+        try site.fill()
+        #expect(try site.isHit())
+        try site.harness.reload(Site.configuration(""))
+        #expect(try !site.isHit())
+    }
+
     @Test func waitingEndsAndUsesUpNoTimeout() throws {
         let site = try Site(", timeouts: {request: 7s}")
         try site.send()

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Backends
 import Base
 import Caching
 import HTTPWire
@@ -56,6 +57,10 @@ final class CacheFilter: HTTPFilter {
 
         var pool: String = context.poolName ?? ""
         pool.withUTF8 { key.appendLine("pool", UnsafeRawBufferPointer($0)) }
+        if context.pool?.settings.proxyProtocolVersion != nil, let address = context.proxyHeader.endpoints?.destination
+        {
+            key += "destination: \(address.address.text) \(address.port)\r\n".utf8
+        }
         var traits: RequestRules.Traits = self.requestRules.read(head, appendingTo: &key)
         if traits.hasOverride { throw .overrideHeader }
         for variable in self.requestRules.keyedVariables {
