@@ -49,7 +49,7 @@ struct CacheStoreTests {
         }
         let response = CachedResponse(status: 200, sharedHead: [], body: Body(store.memory), origin: nil)
         let entry = withHead(lines) {
-            CacheEntry(response, terms: terms, purgeKeys: [Self.key(page)], fetch: fetch, request: $0)
+            CacheEntry(response, terms: terms, purgeKeys: [Self.key(page)], fetch: fetch, request: $0, now: 1)
         }
         store.end(fetch, .complete(entry), now: 1)
         return entry

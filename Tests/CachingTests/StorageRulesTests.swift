@@ -56,6 +56,8 @@ struct StorageRulesTests {
         "CC: no-cache": "expired", "CC: max-age=-1": "expired", "Expires: 0": "expired",
         "CC: max-age=9|X-Accel-Expires: 2": "2 12 102", "X-Accel-Expires: @1": "no-store",
         "X-Accel-Buffering: no": "stream",
+        "Content-Type: application/x-ndjson": "stream",
+        "Content-Type: application/x-ndjson|Content-Length: 1": "1 11 101",
         "Pragma: no-cache": "no-lifetime",
         "CC: public|CC: Private=\"x\"": "private", "CC: max-age=5;private": "private",
         "CC: no-store": "no-store", "CC: x=\"a, private": "no-store", "X-Accel-Expires: 0": "no-store",

@@ -3,6 +3,11 @@ import HTTPWire
 /// What a backend's response head says about caching.
 struct ResponseHeaders {
     private static let streamTypes: [String] = ["text/event-stream", "multipart/x-mixed-replace", "application/grpc"]
+    /// The types that are streams unless they have a length.
+    private static let sequenceTypes: [String] = [
+        "application/x-ndjson", "application/ndjson", "application/jsonl", "application/json-seq",
+        "application/stream+json",
+    ]
 
     private(set) var control: CacheControl = CacheControl()
     /// The directives for CDNs, which can only restrict this cache.
@@ -17,7 +22,9 @@ struct ResponseHeaders {
     private(set) var hasValidator: Bool = false
     private(set) var setsCookie: Bool = false
     private(set) var announcesTrailers: Bool = false
-    private(set) var isStream: Bool = false
+    private var contentType: String = ""
+    private var hasLength: Bool = false
+    private var forbidsBuffering: Bool = false
     /// The lowercase names of the request headers that select this response.
     private(set) var varyNames: Set<String> = []
     private(set) var groups: [String] = []
@@ -29,6 +36,11 @@ struct ResponseHeaders {
             (self.lineCount, self.byteCount) = (self.lineCount + 1, line.range.upperBound)
             self.read(line)
         }
+    }
+
+    var isStream: Bool {
+        self.forbidsBuffering || Self.streamTypes.contains(where: self.contentType.hasPrefix)
+            || !self.hasLength && Self.sequenceTypes.contains(where: self.contentType.hasPrefix)
     }
 
     /// Whether a header for proxies or CDNs forbids caching, whatever `Cache-Control` allows.
@@ -44,7 +56,7 @@ struct ResponseHeaders {
         case "cdn-cache-control": self.cdnControl.read(line.value)
         case "x-accel-expires":
             self.accelExpires = min(self.accelExpires ?? .max, CacheControl.seconds(line.value) ?? 0)
-        case "x-accel-buffering": if line.tokens == ["no"] { self.isStream = true }
+        case "x-accel-buffering": if line.tokens == ["no"] { self.forbidsBuffering = true }
         case "pragma": if line.tokens.contains("no-cache") { self.hasPragmaNoCache = true }
         case "date": self.date = HTTPDate.parse(line.value)
         case "expires": self.expires = min(self.expires ?? .max, HTTPDate.parse(line.value, isStrict: true) ?? 0)
@@ -52,8 +64,8 @@ struct ResponseHeaders {
         case "etag", "last-modified": if !line.value.isEmpty { self.hasValidator = true }
         case "set-cookie": self.setsCookie = true
         case "trailer": self.announcesTrailers = true
-        case "content-type":
-            if let type = line.tokens.first, Self.streamTypes.contains(where: type.hasPrefix) { self.isStream = true }
+        case "content-type": self.contentType = line.tokens.first ?? ""
+        case "content-length": self.hasLength = true
         case "vary": self.varyNames.formUnion(line.tokens)
         // Servers such as nginx compress without saying `Vary` by default.
         case "content-encoding": self.varyNames.insert("accept-encoding")

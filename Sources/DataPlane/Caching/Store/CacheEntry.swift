@@ -30,6 +30,8 @@ package final class CacheEntry: Sendable {
     let key: CacheKey
     let vary: Vary?
     let purgeKeys: [PurgeKey]
+    /// Whether requests should wait for the fetch that replaces the entry; not if its body took longer than they wait.
+    let isWorthWaiting: Bool
     /// The number of the last purge that is known to have spared the entry; see ``PurgeRecords``.
     let checkedPurge: Atomic<UInt64>
 
@@ -39,7 +41,8 @@ package final class CacheEntry: Sendable {
         terms: StorageRules.Terms,
         purgeKeys: [PurgeKey],
         fetch: CacheFetch,
-        request: UnsafeRawBufferPointer
+        request: UnsafeRawBufferPointer,
+        now: UInt64
     ) {
         // A 304 may name fewer headers or tags than the body depends on.
         let confirmed: CacheEntry? = fetch.expired?.response.body === response.body ? fetch.expired : nil
@@ -47,6 +50,7 @@ package final class CacheEntry: Sendable {
         self.purgeKeys = Array(Set(purgeKeys + (confirmed?.purgeKeys.prefix(4 * CacheGroups.maxCount) ?? [])))
         self.key = self.vary?.variant(of: fetch.key, for: request).compacted ?? fetch.key
         (self.response, self.freshness) = (response, terms.freshness)
+        self.isWorthWaiting = terms.freshness.isShareable && now < terms.freshness.receivedAt + CacheFetch.maxWait
         self.checkedPurge = Atomic(fetch.lastPurge)
     }
 

@@ -82,7 +82,7 @@ extension CacheStore {
         }
         let isMarked: Bool = slot.map { $0.entry == nil && now < $0.fetchedAt + Self.unshareableTime } ?? false
         guard role != .passer, !isMarked else { return .fetch(begin(.unchanged)) }
-        guard slot?.entry?.freshness.isShareable != false else { return .fetch(begin(.unshared)) }
+        guard slot?.entry?.isWorthWaiting != false else { return .fetch(begin(.unshared)) }
         if let running, role == .waiter, now < running.deadline { return .wait(running) }
         return .fetch(begin(running == nil ? .shared : .unshared))
     }

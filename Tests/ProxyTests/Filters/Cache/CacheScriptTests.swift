@@ -129,6 +129,17 @@ import Testing
         #expect(try !site.isHit())
     }
 
+    @Test(arguments: [4, 6]) func nobodyWaitsForABodyThatWasTooSlow(seconds: Int) throws {
+        let site = try Site()
+        try site.send()
+        let backend = try site.reply(parts: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+        site.harness.advanceTime(.seconds(seconds))
+        backend.send("0\r\n\r\n")
+        site.harness.settle()
+        for _ in 0..<2 { try site.send() }
+        #expect(site.fetches == (seconds == 4 ? 1 : 2))
+    }
+
     @Test func waitingEndsAndUsesUpNoTimeout() throws {
         let site = try Site(", timeouts: {request: 7s}")
         try site.send()

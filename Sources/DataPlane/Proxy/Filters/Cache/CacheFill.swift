@@ -216,7 +216,7 @@ final class CacheFill: ResponseObserver {
     private func store(_ response: CachedResponse, _ terms: StorageRules.Terms, _ context: FilterContext) {
         let keys: [PurgeKey] = self.url.purgeKeys(tags: terms.tags, pool: context.pool)
         let entry: CacheEntry = self.responder.request.withUnsafeReadableBytes {
-            CacheEntry(response, terms: terms, purgeKeys: keys, fetch: self.fetch, request: $0)
+            CacheEntry(response, terms: terms, purgeKeys: keys, fetch: self.fetch, request: $0, now: context.worker.now)
         }
         self.end(.complete(entry), self.filter.store.isPurged(entry) ? .purged : nil, context)
     }
