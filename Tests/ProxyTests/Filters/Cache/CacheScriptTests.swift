@@ -140,6 +140,12 @@ import Testing
         #expect(site.fetches == (seconds == 4 ? 1 : 2))
     }
 
+    @Test(arguments: ["", "Cookie: a=b\r\n"]) func usersKeepTheirValidators(cookie: String) throws {
+        let site = try Site()
+        try site.send("\(cookie)If-None-Match: \"own\"\r\n")
+        #expect(try site.respond().text.contains("own") == !cookie.isEmpty)
+    }
+
     @Test func waitingEndsAndUsesUpNoTimeout() throws {
         let site = try Site(", timeouts: {request: 7s}")
         try site.send()

@@ -67,6 +67,8 @@ final class CacheLookup: FilterState {
 
     private func role(_ context: FilterContext) -> CacheStore.Role {
         guard context.method == .get, !self.traits.isRestricted, !self.traits.wantsStream else { return .passer }
+        // The response is probably private, and then only the client's own validators can save its transfer.
+        guard !self.traits.hasCredentials || !self.traits.hasValidators else { return .passer }
         guard let wait = self.wait else { return .waiter }
         return switch wait.outcome {
         case .complete?, .abandoned?: wait.count < Self.maxWaits ? .waiter : .fetcher
