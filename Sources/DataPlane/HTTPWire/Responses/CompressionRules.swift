@@ -38,12 +38,14 @@ package struct CompressionRules: Sendable {
     ///   - head: The response head as it would be sent uncompressed.
     ///   - coding: The negotiated coding; nil disables compression.
     ///   - hasBody: False for a response to HEAD, which gets the same headers.
+    ///   - ignoresLength: Whether to decide as for a body of unknown length.
     ///   - cachedETags: The request's If-None-Match value.
     /// - Returns: The action to take, with the new head.
     package func action(
         forResponseHead head: UnsafeRawBufferPointer,
         coding: ContentCoding?,
         hasBody: Bool,
+        ignoresLength: Bool = false,
         cachedETags: @autoclosure () -> [UInt8]
     ) -> Action {
         // The three-digit status code follows the nine bytes of `HTTP/1.1 `.
@@ -53,7 +55,7 @@ package struct CompressionRules: Sendable {
         // body.
         guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .passThrough }
         let headers = CompressionHeaders(head)
-        guard !headers.forbidsTransform, headers.contentLength.map({ $0 >= self.minSize }) ?? true,
+        guard !headers.forbidsTransform, ignoresLength || headers.contentLength.map({ $0 >= self.minSize }) ?? true,
             let type = headers.contentType, self.isCompressible(contentType: type)
         else { return .passThrough }
         if let coding {

@@ -20,6 +20,8 @@ struct ExchangeStats {
     var hasClientBlocked: Bool = false
     /// Whether a filter has provided the response in a backend's place.
     var isSupplied: Bool = false
+    /// ``BufferedBody/wasChunked`` of that response.
+    var wasChunked: Bool = false
     var filterFields: FilterLogFields = FilterLogFields()
     /// The gRPC status, or nil for other requests.
     var grpcStatus: Int?
@@ -46,6 +48,7 @@ struct ExchangeStats {
         self.isAbandoned = false
         self.hasClientBlocked = false
         self.isSupplied = false
+        self.wasChunked = false
         self.filterFields = FilterLogFields()
         self.bytesOut = 0
         self.retries = 0

@@ -146,6 +146,16 @@ import Testing
         #expect(try site.respond().text.contains("own") == !cookie.isEmpty)
     }
 
+    @Test(arguments: ["Content-Length: 1\r\n\r\na", "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n"])
+    func aSmallHitIsCompressedLikeItsMiss(rest: String) throws {
+        let site = try Site(", compression: true")
+        let clients = try (0..<2).map { _ in try site.send("Accept-Encoding: gzip\r\n") }
+        try site.reply(parts: "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n\(rest)")
+        #expect(
+            clients.allSatisfy { $0.text.contains("200 OK") && $0.text.contains("gzip") == rest.contains("chunked") }
+        )
+    }
+
     @Test func waitingEndsAndUsesUpNoTimeout() throws {
         let site = try Site(", timeouts: {request: 7s}")
         try site.send()

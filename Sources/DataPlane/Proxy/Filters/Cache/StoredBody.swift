@@ -10,10 +10,11 @@ final class StoredBody: CacheBody, BufferedBody {
 
     let blocks: [ByteBuffer]
     let length: Int
+    let wasChunked: Bool
     private let charge: MemoryCharge
 
-    fileprivate init(_ blocks: [ByteBuffer], charge: MemoryCharge) {
-        (self.blocks, self.charge) = (blocks, charge)
+    fileprivate init(_ blocks: [ByteBuffer], wasChunked: Bool, charge: MemoryCharge) {
+        (self.blocks, self.wasChunked, self.charge) = (blocks, wasChunked, charge)
         self.length = blocks.reduce(0) { $0 + $1.readableBytes }
         charge.settle(at: blocks.reduce(Self.overhead) { $0 + $1.capacity + Self.overhead })
     }
@@ -72,7 +73,7 @@ final class BodyCollector {
             self.blocks.append(ByteBuffer(bytes: self.tail.readableBytesView.prefix(count)))
             self.tail.moveReaderIndex(forwardBy: count)
         }
-        return StoredBody(self.blocks, charge: self.charge)
+        return StoredBody(self.blocks, wasChunked: !self.hasKnownLength && !self.blocks.isEmpty, charge: self.charge)
     }
 
     private func reserve(_ length: UInt64) throws(CacheDetail) {

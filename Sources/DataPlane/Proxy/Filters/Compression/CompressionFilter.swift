@@ -55,7 +55,13 @@ private final class ResponseCompressionNegotiator: FilterState {
         guard let body, let filter = self.filter else { return nil }
         let hasBody = !body.isInputComplete
         func action(for coding: ContentCoding?) -> CompressionRules.Action {
-            filter.rules.action(forResponseHead: head, coding: coding, hasBody: hasBody, cachedETags: self.clientETags)
+            filter.rules.action(
+                forResponseHead: head,
+                coding: coding,
+                hasBody: hasBody,
+                ignoresLength: body.wasChunked,
+                cachedETags: self.clientETags
+            )
         }
         var chosen = action(for: hasBody || context.method == .head ? self.preferredCoding : nil)
         if case .encode = chosen, hasBody, !self.startEncoder(for: body, head, level: filter.compressionLevel, context)

@@ -60,6 +60,9 @@ struct ResponseBodyStream {
 
     var hasKnownLength: Bool { self.exchange.responseBodyReader.remainingContentLength != nil }
 
+    /// Whether a supplied response has a length that its backend had not announced.
+    var wasChunked: Bool { self.exchange.stats.wasChunked }
+
     /// The filter that transforms the body, if any.
     var filter: (any ResponseBodyFilter)? {
         get { self.exchange.extras?.bodyFilter }

@@ -7,6 +7,8 @@ import Routing
 /// A body in memory, which must stay alive until its last block has been sent.
 protocol BufferedBody: AnyObject {
     var blocks: [ByteBuffer] { get }
+    /// Whether the backend sent the body without a length, which filters must treat alike each time.
+    var wasChunked: Bool { get }
 }
 
 /// A response that a filter provides in a backend's place, and that is rewritten like a backend's.
@@ -31,6 +33,7 @@ extension Exchange {
     /// The exchange must have no attempt.
     func supply(_ response: consuming SuppliedResponse, pool: PerLoopPoolState, now: UInt64) {
         self.stats.isSupplied = true
+        self.stats.wasChunked = response.body.wasChunked
         if !response.keepsSession { self.pickContext.stickySession = nil }
         var output: ByteBuffer = self.worker.responseBuffers.take()
         let disposition: ResponseReader.HeadDisposition = response.head.withUnsafeReadableBytes { raw in
