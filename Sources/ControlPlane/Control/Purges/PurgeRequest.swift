@@ -48,6 +48,8 @@ package struct PurgeRequest: Sendable, Encodable {
             keys.append(.prefix(host: host, target: target))
         }
         for tag in tags {
+            // A tag that is copied from its header still has the quotes.
+            if let unquoted = CacheGroups.parse(tag), unquoted.count == 1 { keys.append(.tag(unquoted[0])) }
             guard !tag.isEmpty, CacheGroups.isValid(tag) else {
                 throw Invalid(
                     message:
