@@ -165,9 +165,6 @@ struct clinux_file_system {
 
 int clinux_file_system_status(int file, struct clinux_file_system *status) __asm__("fstatfs");
 
-/// strptime(3), which takes a struct tm
-const char *clinux_read_time(const char *text, const char *form, void *time) __asm__("strptime");
-
 /// struct mallinfo2 of mallinfo(3), in bytes unless it says otherwise
 struct clinux_heap {
     unsigned long taken;
