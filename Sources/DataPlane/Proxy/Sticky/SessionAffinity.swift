@@ -129,25 +129,6 @@ final class SessionAffinity {
         pool.metrics.countStickySessionResult(self.stickyBackend === backend ? .kept : self.state.routingResult)
     }
 
-    /// Calls `body` with request rewrite options that hide Apus's sticky session data from the backend.
-    ///
-    /// They strip Apus's sticky cookie, or the backend ID that Apus added to the application's cookie.
-    static func withStickyCookieStripped(
-        _ rewriteOptions: RequestHeadRewriteOptions,
-        pool: PerLoopPoolState,
-        _ body: (RequestHeadRewriteOptions) -> Void
-    ) {
-        guard let table = pool.backendList.stickyTable else {
-            body(rewriteOptions)
-            return
-        }
-        table.cookieName.withUnsafeBytes { name in
-            var rewriteOptions = rewriteOptions
-            rewriteOptions.cookieEdit = table.isCookieIssuedByProxy ? .remove(name) : .untag(name)
-            body(rewriteOptions)
-        }
-    }
-
     /// Records whether the session got its backend, or why not.
     func record(_ result: StickySession.Result) { self.state.routingResult = result }
 

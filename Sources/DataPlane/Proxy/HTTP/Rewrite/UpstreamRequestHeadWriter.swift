@@ -5,6 +5,8 @@ import NIOCore
 import Routing
 
 /// Builds the request head that is sent to the backend.
+///
+/// Each step adds borrowed bytes to the options and calls the next. The options are large, so they are changed in place.
 enum UpstreamRequestHeadWriter {
     /// Rewrites the just-parsed head into a pooled buffer, which is recycled when the response starts.
     ///
@@ -24,45 +26,92 @@ enum UpstreamRequestHeadWriter {
         upgrade: [UInt8]?,
         maxForwards: UInt64?
     ) -> ByteBuffer {
-        var rewritten = exchange.worker.buffers.take()
-        let closeUpstream = pool.settings.maxIdleConnections == 0 && upgrade == nil
-        self.withRewriteOptions(
-            exchange,
-            rawHead,
-            pool,
-            forwarding,
-            closeUpstream: closeUpstream,
-            maxForwards: maxForwards
-        ) {
-            rewrite in
-            if exchange.pickContext.stickySession?.state.hasCookie == true {
-                SessionAffinity.withStickyCookieStripped(rewrite, pool: pool) {
-                    self.appendRewrittenHead($0, rawHead, exchange, to: &rewritten)
-                }
-            } else {
-                self.appendRewrittenHead(rewrite, rawHead, exchange, to: &rewritten)
+        let (connection, snapshot): (ClientConnection, ListenerSnapshot) = (exchange.connection, exchange.snapshot)
+        var output: ByteBuffer = exchange.worker.buffers.take()
+        var address: String = connection.clientAddressString
+        address.withUTF8 { address in
+            var rewrite: RequestHeadRewriteOptions = RequestHeadRewriteOptions(
+                client: connection.client,
+                clientAddress: UnsafeRawBufferPointer(address),
+                via: snapshot.settings.viaHeader?[exchange.version].bytes ?? UnsafeRawBufferPointer(""),
+                fallbackHost: UnsafeRawBufferPointer(""),
+                closesBackendConnection: pool.settings.maxIdleConnections == 0 && upgrade == nil
+            )
+            rewrite.maxForwards = maxForwards
+            rewrite.loopToken = ForwardingLoopGuard.loopToken(of: snapshot, pool)
+            rewrite.changes = forwarding.requestChanges ?? exchange.requestChanges
+            rewrite.dropsExpectHeader = forwarding.handlesExpectContinue
+            if forwarding.hasTrafficSplitCookie { rewrite.proxyCookieNameToRemove = TrafficSplitCookie.nameBytes }
+            guard let origin = connection.proxiedClient, !connection.client.trustedHeaders.isEmpty else {
+                return self.addCertificateAndHost(&rewrite, rawHead, exchange, pool, to: &output)
+            }
+            if let host = ForwardedClientResolver.forwardedHost(
+                exchange.parser,
+                in: rawHead,
+                trustedProxies: snapshot.settings.peerPolicy.trustedProxies
+            ) {
+                rewrite.forwardedHost = host
+            }
+            var peer: String = origin.peerAddressString
+            peer.withUTF8 { peer in
+                rewrite.peerAddress = UnsafeRawBufferPointer(peer)
+                self.addCertificateAndHost(&rewrite, rawHead, exchange, pool, to: &output)
             }
         }
-        if let upgrade { Tunnel.writeUpgradeHeaders(upgrade, to: &rewritten) }
-        return rewritten
+        if let upgrade { Tunnel.writeUpgradeHeaders(upgrade, to: &output) }
+        return output
     }
 
-    private static func appendRewrittenHead(
-        _ rewrite: RequestHeadRewriteOptions,
+    /// Adds the client's TLS certificate, and a default `Host` if the request has none.
+    private static func addCertificateAndHost(
+        _ rewrite: inout RequestHeadRewriteOptions,
+        _ rawHead: UnsafeRawBufferPointer,
+        _ exchange: Exchange,
+        _ pool: PerLoopPoolState,
+        to output: inout ByteBuffer
+    ) {
+        (exchange.connection.clientTLS?.certificate ?? []).withUnsafeBytes { certificate in
+            rewrite.clientCertificate = certificate
+            guard !exchange.parser.request.hasHost else {
+                return self.stripStickyCookie(&rewrite, rawHead, exchange, pool, to: &output)
+            }
+            let requested: [UInt8]? = exchange.connection.proxiedClient?.proxyHeader?.authority.map { Array($0.utf8) }
+            (requested ?? exchange.snapshot.settings.hostForRequestsWithoutHost).withUnsafeBytes { host in
+                rewrite.fallbackHost = host
+                self.stripStickyCookie(&rewrite, rawHead, exchange, pool, to: &output)
+            }
+        }
+    }
+
+    /// Hides Apus's sticky cookie from the backend, or the backend ID that Apus added to the application's cookie.
+    private static func stripStickyCookie(
+        _ rewrite: inout RequestHeadRewriteOptions,
+        _ rawHead: UnsafeRawBufferPointer,
+        _ exchange: Exchange,
+        _ pool: PerLoopPoolState,
+        to output: inout ByteBuffer
+    ) {
+        guard exchange.pickContext.stickySession?.state.hasCookie == true, let table = pool.backendList.stickyTable
+        else { return self.addTraceparent(&rewrite, rawHead, exchange, to: &output) }
+        table.cookieName.withUnsafeBytes { name in
+            rewrite.cookieEdit = table.isCookieIssuedByProxy ? .remove(name) : .untag(name)
+            self.addTraceparent(&rewrite, rawHead, exchange, to: &output)
+        }
+    }
+
+    private static func addTraceparent(
+        _ rewrite: inout RequestHeadRewriteOptions,
         _ rawHead: UnsafeRawBufferPointer,
         _ exchange: Exchange,
         to output: inout ByteBuffer
     ) {
-        if let span = exchange.span {
-            ExchangeTracing.withTraceparent(of: span, addedTo: rewrite) {
-                self.appendRewrittenHead($0, rawHead, exchange.parser, to: &output)
-            }
-        } else {
-            self.appendRewrittenHead(rewrite, rawHead, exchange.parser, to: &output)
+        guard let span = exchange.span else { return self.appendHead(rewrite, rawHead, exchange.parser, to: &output) }
+        ExchangeTracing.withTraceparent(of: span, addedTo: rewrite) {
+            self.appendHead($0, rawHead, exchange.parser, to: &output)
         }
     }
 
-    private static func appendRewrittenHead(
+    private static func appendHead(
         _ rewrite: RequestHeadRewriteOptions,
         _ rawHead: UnsafeRawBufferPointer,
         _ parser: HeadParser,
@@ -70,79 +119,6 @@ enum UpstreamRequestHeadWriter {
     ) {
         output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenRequestSize(rewrite)) {
             parser.writeRewrittenRequestHead(rawHead, rewrite, into: $0)
-        }
-    }
-
-    /// Calls a closure with the rewrite to apply to the request head before it is forwarded.
-    private static func withRewriteOptions(
-        _ exchange: Exchange,
-        _ rawHead: UnsafeRawBufferPointer,
-        _ pool: PerLoopPoolState,
-        _ forwarding: ForwardingOptions,
-        closeUpstream: Bool,
-        maxForwards: UInt64?,
-        _ body: (RequestHeadRewriteOptions) -> Void
-    ) {
-        let connection = exchange.connection
-        var address = connection.clientAddressString
-        address.withUTF8 { address in
-            var rewrite = RequestHeadRewriteOptions(
-                client: connection.client,
-                clientAddress: UnsafeRawBufferPointer(address),
-                via: UnsafeRawBufferPointer(""),
-                fallbackHost: UnsafeRawBufferPointer(""),
-                closesBackendConnection: closeUpstream
-            )
-            rewrite.maxForwards = maxForwards
-            let snapshot: ListenerSnapshot = exchange.snapshot
-            rewrite.loopToken = ForwardingLoopGuard.loopToken(of: snapshot, pool)
-            if let via = snapshot.settings.viaHeader {
-                rewrite.viaHeaderValue = via[exchange.version].bytes
-            }
-            if let route = exchange.routeSettings { rewrite.changes = route.requestChanges }
-            if let written = exchange.extras?.renderedTemplates?.requestChanges { rewrite.changes = written }
-            if let changes = forwarding.requestChanges { rewrite.changes = changes }
-            rewrite.dropsExpectHeader = forwarding.handlesExpectContinue
-            if forwarding.hasTrafficSplitCookie { rewrite.proxyCookieNameToRemove = TrafficSplitCookie.nameBytes }
-            if let origin = connection.proxiedClient, !connection.client.trustedHeaders.isEmpty {
-                var peer = origin.peerAddressString
-                peer.withUTF8 { peer in
-                    rewrite.peerAddress = UnsafeRawBufferPointer(peer)
-                    let trusted = exchange.snapshot.settings.peerPolicy.trustedProxies
-                    if let host = ForwardedClientResolver.forwardedHost(
-                        exchange.parser,
-                        in: rawHead,
-                        trustedProxies: trusted
-                    ) {
-                        rewrite.forwardedHost = host
-                    }
-                    self.withClientCertificateAndHost(of: exchange, &rewrite, body)
-                }
-            } else {
-                self.withClientCertificateAndHost(of: exchange, &rewrite, body)
-            }
-        }
-    }
-
-    /// Calls `body` with rewrite options that include the client's TLS certificate, and a default `Host` if the request has none.
-    private static func withClientCertificateAndHost(
-        of exchange: Exchange,
-        _ rewriteOptions: inout RequestHeadRewriteOptions,
-        _ body: (RequestHeadRewriteOptions) -> Void
-    ) {
-        let (connection, parser) = (exchange.connection, exchange.parser)
-        let certificate = connection.clientTLS?.certificate ?? []
-        certificate.withUnsafeBytes { certificate in
-            rewriteOptions.clientCertificate = certificate
-            if parser.request.hasHost {
-                body(rewriteOptions)
-            } else {
-                let requestedHost = connection.proxiedClient?.proxyHeader?.authority.map { Array($0.utf8) }
-                (requestedHost ?? exchange.snapshot.settings.hostForRequestsWithoutHost).withUnsafeBytes { host in
-                    rewriteOptions.fallbackHost = host
-                    body(rewriteOptions)
-                }
-            }
         }
     }
 }
