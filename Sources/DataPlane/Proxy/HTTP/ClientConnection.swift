@@ -61,6 +61,8 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
     let listener: PerLoopListenerState
     /// The connection's TLS state, or nil for plaintext connections and HTTP/2 or HTTP/3 streams.
     let tls: DownstreamTLSState?
+    /// The TLS details of this connection or the stream's parent, if any.
+    let clientTLS: (any ClientTLSInfo)?
     /// The HTTP/2 or HTTP/3 stream, or nil for an HTTP/1 connection.
     let stream: DownstreamStream?
     /// Whether the connection to the immediate peer uses TLS.
@@ -123,13 +125,11 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
         self.listener = listener
         self.tls = tls
         self.stream = stream
-        self.isSecure = tls != nil || stream?.clientInfo.tls != nil
+        self.clientTLS = tls ?? stream?.clientInfo.tls
+        self.isSecure = self.clientTLS != nil
         self.expectsProxyHeader = expectsProxyHeader
         self.clientCAGeneration = stream?.clientInfo.clientCAGeneration ?? listener.clientCAGeneration
     }
-
-    /// The TLS details of this connection or the stream's parent, if any.
-    var clientTLS: (any ClientTLSInfo)? { self.tls ?? self.stream?.clientInfo.tls }
 
     /// Whether to close after the next response, because the node is shutting down, the listener was removed or changed
     /// its client CAs, or the connection was marked for graceful close.

@@ -8,16 +8,16 @@ import Routing
 extension Exchange {
     /// Returns a view of the just-parsed request for route conditions, hash keys and limits.
     func requestView(_ rawHead: UnsafeRawBufferPointer) -> RequestView {
-        let connection = self.connection
+        let (connection, snapshot): (ClientConnection, ListenerSnapshot) = (self.connection, self.snapshot)
         return RequestView(
             self.parser,
             rawHead,
             client: connection.client,
             identity: connection.clientTLS,
             trustedProxies: connection.client.trustedHeaders.isEmpty
-                ? nil : self.snapshot.settings.peerPolicy.trustedProxies,
-            maps: self.snapshot.mapEvaluator,
-            identityHeaders: self.identityHeaders
+                ? nil : snapshot.settings.peerPolicy.trustedProxies,
+            maps: snapshot.mapEvaluator,
+            identityHeaders: self.identity.headers ?? snapshot.identityHeaders
         )
     }
 

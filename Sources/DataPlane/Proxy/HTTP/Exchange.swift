@@ -24,6 +24,8 @@ final class Exchange {
     let parser: HeadParser
     /// The client connection, which outlives the exchange.
     unowned(unsafe) private(set) var connection: ClientConnection
+    /// The HTTP version if the connection is a stream, cached because each use of `connection` retains it.
+    private(set) var streamVersion: HTTPVersion?
     /// The configuration that the request began with.
     ///
     /// It is released once only response or tunnel data remains, so that long streams do not keep old routes in memory.
@@ -78,11 +80,13 @@ final class Exchange {
     init(for connection: ClientConnection) {
         self.worker = connection.worker
         self.parser = connection.worker.parser
-        self.connection = connection
+        (self.connection, self.streamVersion) = (connection, connection.stream?.clientInfo.version)
     }
 
     /// Reassigns this pooled exchange to a connection.
-    func assign(to connection: ClientConnection) { self.connection = connection }
+    func assign(to connection: ClientConnection) {
+        (self.connection, self.streamVersion) = (connection, connection.stream?.clientInfo.version)
+    }
 
     // MARK: Route
 
@@ -90,7 +94,9 @@ final class Exchange {
     ///
     /// `rawHead` is valid only during this call.
     func begin(_ rawHead: UnsafeRawBufferPointer, now: UInt64) -> RequestDestination {
-        self.pinnedSnapshot = self.connection.listener.current
+        let connection: ClientConnection = self.connection
+        let snapshot: ListenerSnapshot = connection.listener.current
+        self.pinnedSnapshot = snapshot
         let head = self.parser.request
         self.method = head.method
         self.isHTTP10 = head.minorVersion == 0
@@ -103,11 +109,11 @@ final class Exchange {
         )
         self.countRequestAndResetState(now: now)
         self.requestSummary.store(head, rawHead)
-        let connection = self.connection
         let denial: LocalResponseReason? = connection.listener.rechecksClients ? connection.recheckAccess() : nil
         if let origin = connection.proxiedClient { connection.resolveForwardedClient(rawHead, from: origin) }
-        self.countVersionAndSetAltSvcPort(rawHead)
-        if let traces = self.snapshot.settings.traceSettings {
+        connection.listener.metrics.requestsByVersion[self.version.rawValue] &+= 1
+        if snapshot.settings.http3 != nil { self.altSvcPort = AltSvcHeader.advertisedPort(for: self, rawHead) }
+        if let traces = snapshot.settings.traceSettings {
             self.span = ExchangeTracing.beginSpan(for: self, headBytes: rawHead, settings: traces)
         }
         return RequestPipeline(self, rawHead).start(denial: denial)

@@ -27,12 +27,5 @@ enum HTTPVersion: Int, CaseIterable {
 }
 
 extension Exchange {
-    var version: HTTPVersion { self.connection.stream?.clientInfo.version ?? (self.isHTTP10 ? .http10 : .http11) }
-
-    /// Counts the just-parsed request by version, and decides whether its response advertises HTTP/3.
-    func countVersionAndSetAltSvcPort(_ rawHead: UnsafeRawBufferPointer) {
-        let listener = self.connection.listener
-        listener.metrics.requestsByVersion[self.version.rawValue] &+= 1
-        if self.snapshot.settings.http3 != nil { self.altSvcPort = AltSvcHeader.advertisedPort(for: self, rawHead) }
-    }
+    var version: HTTPVersion { self.streamVersion ?? (self.isHTTP10 ? .http10 : .http11) }
 }

@@ -10,9 +10,7 @@ import NIOCore
 class StreamConnectionAdapter: Connection, MultiplexedHTTPStreamDelegate {
     final let stream: MultiplexedHTTPStream
     /// The connection that carries this stream.
-    ///
-    /// The subclass holds the strong reference.
-    private final unowned(unsafe) let parent: MultiplexedConnection
+    private final let parent: MultiplexedConnection
     /// Received bytes that have not been read yet.
     private final var pendingInput: ByteBuffer?
     private final var isReadRequested = false

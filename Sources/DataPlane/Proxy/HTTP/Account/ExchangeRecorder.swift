@@ -25,7 +25,7 @@ enum ExchangeRecorder {
         -> ByteBuffer
     {
         var line = self.beginLogLine(of: exchange, in: log)
-        let version = exchange.connection.stream?.clientInfo.version
+        let version = exchange.streamVersion
         let requestID = exchange.extras?.renderedTemplates?.requestID
         RequestHeadEdit.withRedactedHead(rawHead, of: exchange) {
             log.writeRequestFields(&line, exchange.requestView($0), version: version, requestID: requestID)

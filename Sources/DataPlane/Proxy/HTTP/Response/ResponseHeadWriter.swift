@@ -106,9 +106,8 @@ enum ResponseHeadWriter {
 
     /// Returns the `Strict-Transport-Security` value to add, or nil if there is none or the route modifies that header.
     static func hstsValue(for exchange: Exchange) -> [UInt8]? {
-        let connection = exchange.connection
-        guard connection.isSecure, exchange.routeSettings?.responseChanges?.modifiesHSTS != true else { return nil }
-        return exchange.snapshot.settings.hstsValue
+        guard let value = exchange.snapshot.settings.hstsValue, exchange.connection.isSecure else { return nil }
+        return exchange.routeSettings?.responseChanges?.modifiesHSTS == true ? nil : value
     }
 
     private static func writeHead(
@@ -120,7 +119,7 @@ enum ResponseHeadWriter {
     ) {
         let parser = exchange.parser
         let changes = self.headerEdits(for: exchange)
-        let isStream: Bool = exchange.connection.stream != nil
+        let isStream: Bool = exchange.streamVersion != nil
         guard let strictTransport = self.hstsValue(for: exchange) else {
             output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: changes))
             {

@@ -17,7 +17,9 @@ enum Tunnel {
     // MARK: The request
 
     /// Whether the request is an extended CONNECT, where any 2xx means that the tunnel is open.
-    static func isExtendedConnect(_ exchange: Exchange) -> Bool { exchange.connection.stream?.requestsUpgrade == true }
+    static func isExtendedConnect(_ exchange: Exchange) -> Bool {
+        exchange.streamVersion != nil && exchange.connection.stream?.requestsUpgrade == true
+    }
 
     /// Returns the allowed protocol that the client's `Upgrade` header requests, in the client's spelling.
     static func requestedProtocol(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> [UInt8]? {
