@@ -21,6 +21,7 @@ class HeaderSection {
         self.violation = nil
     }
 
+    @inline(__always)
     final func headerArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         guard self.violation == nil else { return }
         do throws(HeaderSectionError) {

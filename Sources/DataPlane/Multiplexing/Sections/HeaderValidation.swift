@@ -4,6 +4,7 @@ extension KnownHeader {
     /// Validates and classifies a header or trailer (RFC 9113 section 8.2).
     ///
     /// An invalid one could change meaning when serialized as HTTP/1.1.
+    @inline(__always)
     init(checking name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         guard HeaderSyntax.isValidName(name) else { throw .malformedName }
         guard HeaderSyntax.isValidValue(value) else { throw .malformedValue }

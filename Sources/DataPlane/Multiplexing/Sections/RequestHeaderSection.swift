@@ -22,6 +22,7 @@ final class RequestHeaderSection: HeaderSection {
         var path: ByteRange?
         var upgradeProtocol: ByteRange?
 
+        @inline(__always)
         mutating func record(_ name: UnsafeRawBufferPointer, _ value: ByteRange) throws(HeaderSectionError) {
             if name.equals(":method") {
                 try Self.setOnce(&self.method, value)
@@ -118,6 +119,7 @@ final class RequestHeaderSection: HeaderSection {
         }
     }
 
+    @inline(__always)
     private func addPseudoHeader(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer)
         throws(HeaderSectionError)
     {

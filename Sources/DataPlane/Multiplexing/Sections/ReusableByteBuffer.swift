@@ -28,13 +28,15 @@ struct ReusableByteBuffer: ~Copyable {
     /// The maximum capacity in bytes that the buffer keeps after `clear()`.
     private static let maxRetainedCapacity = 16_384
 
+    @inline(__always)
     mutating func append(_ bytes: UnsafeRawBufferPointer) {
         guard let start = bytes.baseAddress else { return }
-        if self.capacity - self.count < bytes.count { self.grow(by: bytes.count) }
+        if self.capacity &- self.count < bytes.count { self.grow(by: bytes.count) }
         (self.base + self.count).copyMemory(from: start, byteCount: bytes.count)
-        self.count += bytes.count
+        self.count &+= bytes.count
     }
 
+    @inline(__always)
     mutating func append(_ text: StaticString) {
         self.append(UnsafeRawBufferPointer(text))
     }
@@ -47,17 +49,12 @@ struct ReusableByteBuffer: ~Copyable {
         text.withUTF8 { self.append(UnsafeRawBufferPointer($0)) }
     }
 
+    @inline(__always)
     mutating func appendHeaderLine(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
-        let count = name.count + value.count + 4
-        if self.capacity - self.count < count { self.grow(by: count) }
-        let line = UnsafeMutableRawBufferPointer(start: self.base + self.count, count: count)
-        line.copyMemory(from: name)
-        line[name.count] = UInt8(ascii: ":")
-        line[name.count + 1] = UInt8(ascii: " ")
-        UnsafeMutableRawBufferPointer(rebasing: line[(name.count + 2)...]).copyMemory(from: value)
-        line[count - 2] = UInt8(ascii: "\r")
-        line[count - 1] = UInt8(ascii: "\n")
-        self.count += count
+        self.append(name)
+        self.append(": ")
+        self.append(value)
+        self.append("\r\n")
     }
 
     /// Appends a Content-Length header.
