@@ -6,10 +6,9 @@ import SharedTables
 
 /// Sticky sessions by a remembered key.
 extension SessionAffinity {
-    /// A session's use of its key.
+    /// A session's use of its key, which holds no reference and so is cheap to copy.
     struct KeyUse {
         let key: StickyKeyStore.Key
-        let openKeys: OpenStickyKeys
         /// The slot in `openKeys`, from the first pick on.
         var slot: Int?
         /// The key's placement at the last pick.
@@ -24,11 +23,11 @@ extension SessionAffinity {
 
     /// Looks up the key's backend before each pick, since another node may have placed the key during a wait.
     func lookUpKey(in pool: PerLoopPoolState, isDryRun: Bool = false) {
-        guard let use = self.keyUse, let table = pool.backendList.keyTable else { return }
-        let now: UInt64 = use.openKeys.clock()
-        let placement: StickyKeyStore.Placement? = use.openKeys.store.find(use.key, renews: !isDryRun, now: now)?
+        guard let use = self.keyUse, let openKeys = self.openKeys, let table = pool.backendList.keyTable else { return }
+        let now: UInt64 = openKeys.clock()
+        let placement: StickyKeyStore.Placement? = openKeys.store.find(use.key, renews: !isDryRun, now: now)?
             .placement
-        if use.slot == nil, !isDryRun { self.keyUse?.slot = use.openKeys.open(use.key) }
+        if use.slot == nil, !isDryRun { self.keyUse?.slot = openKeys.open(use.key) }
         self.keyUse?.placement = placement
         (self.stickyBackend, self.state.mayNameBackendNotYetKnown) = (nil, false)
         guard let placement else { return self.record(.new) }
@@ -49,16 +48,16 @@ extension SessionAffinity {
     /// Remembers the backend to which the session has connected.
     func connected(to backend: PerLoopBackendState) {
         guard backend !== self.stickyBackend || self.state.needsRenewal, !self.state.mayNameBackendNotYetKnown,
-            let use = self.keyUse, let slot = use.slot
+            let use = self.keyUse, let openKeys = self.openKeys, let slot = use.slot
         else { return }
-        let now: UInt64 = use.openKeys.clock()
+        let now: UInt64 = openKeys.clock()
         let placement: StickyKeyStore.Placement = .init(
             backendID: StickyKeyTable.backendID(backend.shared.name),
             time: now
         )
         guard placement.backendID != use.placement?.backendID else { return }
-        use.openKeys.setPlacement(placement, of: slot)
-        if !use.openKeys.store.place(use.key, placement, replacing: use.placement, now: now) { self.record(.tableFull) }
+        openKeys.setPlacement(placement, of: slot)
+        if !openKeys.store.place(use.key, placement, replacing: use.placement, now: now) { self.record(.tableFull) }
     }
 
     /// Returns the name of the backend that the key has or would get, without changing the table.

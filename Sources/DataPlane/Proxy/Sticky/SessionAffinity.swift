@@ -17,6 +17,8 @@ final class SessionAffinity {
     var stickyBackend: PerLoopBackendState?
     /// Nil for a session with a cookie.
     var keyUse: KeyUse?
+    /// The keys in use on the event loop; nil for a session with a cookie.
+    let openKeys: OpenStickyKeys?
     /// The only backend that can end the wait that the last pick asked for; nil if any can.
     var wait: (backend: PerLoopBackendState, reason: WaitReason)?
     /// The queue of one backend in which the session is waiting.
@@ -46,12 +48,13 @@ final class SessionAffinity {
 
     init(keyHash: UInt64, in table: StickyKeyTable, of pool: PerLoopPoolState) {
         (self.state, self.isSecure, self.cookieDomain) = (StickySession(), false, [])
+        self.openKeys = pool.worker.stickyKeys
         // Mix the hash as `consistent_hash` does, so that a pool that switches from it keeps its keys in place.
         self.state.fallbackHashKey = HashMixer.mix(keyHash)
-        self.keyUse = KeyUse(key: StickyKeyStore.Key(hash: keyHash, in: table), openKeys: pool.worker.stickyKeys)
+        self.keyUse = KeyUse(key: StickyKeyStore.Key(hash: keyHash, in: table))
     }
 
-    deinit { if let use = self.keyUse, let slot = use.slot { use.openKeys.close(slot) } }
+    deinit { if let slot = self.keyUse?.slot { self.openKeys?.close(slot) } }
 
     /// Looks up the sticky session named by the cookies of the just-parsed request.
     init(
@@ -82,7 +85,7 @@ final class SessionAffinity {
             )
             cookies.needsRenewal = true
         }
-        self.state = cookies
+        (self.state, self.openKeys) = (cookies, nil)
         self.stickyBackend = index.map { pool.backends[$0] }
         self.isSecure = request.client.isSecure
         self.cookieDomain = table.hasDynamicDomain ? table.domain(for: request) : []
