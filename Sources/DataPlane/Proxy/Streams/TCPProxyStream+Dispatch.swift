@@ -106,7 +106,7 @@ extension TCPProxyStream {
     private func connect(_ failover: BackendAddressFailover, of pool: PerLoopPoolState, now: UInt64) {
         self.addressFailover = failover
         self.setDeadline(.connecting, now: now, after: failover.timeout)
-        guard let upstream = self.openConnection(to: failover.address, of: pool) else {
+        guard let upstream = self.openConnection(failover, of: pool) else {
             self.backendFailed(.backendUnreachable, now: now)
             return
         }
@@ -117,9 +117,10 @@ extension TCPProxyStream {
     /// Starts connecting.
     ///
     /// Returns nil if TLS setup fails.
-    private func openConnection(to address: SocketAddress, of pool: PerLoopPoolState) -> TCPStreamSide? {
+    private func openConnection(_ failover: BackendAddressFailover, of pool: PerLoopPoolState) -> TCPStreamSide? {
         let connector = self.worker.connector
-        let source: SocketAddress? = self.addressFailover?.source(among: pool.settings.sourceAddresses)
+        let address: SocketAddress = failover.address
+        let source: SocketAddress? = failover.source(among: pool.settings.sourceAddresses)
         guard let secured = pool.shared.tls else {
             let connection = connector.connect(to: address, from: source, tls: nil, for: self.worker)
             return TCPStreamSide(.backend, of: self, on: connection, tls: nil)
