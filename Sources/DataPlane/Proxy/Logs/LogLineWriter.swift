@@ -72,6 +72,7 @@ extension ByteBuffer {
     }
 
     /// Appends a comma and a JSON member with a string value.
+    @inline(__always)
     mutating func writeJSONField(_ key: StaticString, _ value: UnsafeRawBufferPointer) {
         let isPlain: Bool = value.unescapedPrefixLength == value.count
         self.write(maxLength: key.utf8CodeUnitCount + value.count + 6) { writer in
@@ -129,12 +130,11 @@ enum LogEscaping {
 extension UnsafeRawBufferPointer {
     /// The number of leading bytes that need no JSON escaping: printable ASCII except quotes and backslashes.
     var unescapedPrefixLength: Int {
-        var offset = 0
-        // Check eight bytes at a time. False positives only fall back to the byte loop; there are no false negatives.
-        while offset + 8 <= self.count {
-            let word = self.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-            guard !Self.mayNeedJSONEscaping(word) else { break }
-            offset += 8
+        var offset: Int = 0
+        while offset &+ 8 <= self.count, self.needsNoJSONEscaping(eightBytesAt: offset) { offset &+= 8 }
+        // The last eight bytes overlap those that were checked.
+        if offset > 0, offset &+ 8 > self.count, self.needsNoJSONEscaping(eightBytesAt: self.count &- 8) {
+            return self.count
         }
         while offset < self.count, Self.needsNoJSONEscaping(self[offset]) { offset += 1 }
         return offset
@@ -145,14 +145,12 @@ extension UnsafeRawBufferPointer {
     }
 
     @inline(__always)
-    private static func mayNeedJSONEscaping(_ eightBytes: UInt64) -> Bool {
-        let ones: UInt64 = 0x0101_0101_0101_0101
-        let quote = eightBytes ^ (ones &* UInt64(UInt8(ascii: "\"")))
-        let backslash = eightBytes ^ (ones &* UInt64(UInt8(ascii: "\\")))
-        let delete = eightBytes ^ (ones &* 0x7F)
-        let found =
-            eightBytes | ((eightBytes &- ones &* 0x20) & ~eightBytes) | ((quote &- ones) & ~quote)
-            | ((backslash &- ones) & ~backslash) | ((delete &- ones) & ~delete)
-        return found & (ones &* 0x80) != 0
+    private func needsNoJSONEscaping(eightBytesAt offset: Int) -> Bool {
+        typealias Bytes = SIMD8<UInt8>
+        let bytes: Bytes = self.loadUnaligned(fromByteOffset: offset, as: Bytes.self)
+        var found: SIMDMask<SIMD8<Int8>> = (bytes &- Bytes(repeating: 0x20)) .>= Bytes(repeating: 0x7F - 0x20)
+        found = found .| (bytes .== Bytes(repeating: UInt8(ascii: "\"")))
+        found = found .| (bytes .== Bytes(repeating: UInt8(ascii: "\\")))
+        return unsafeBitCast(found, to: UInt64.self) == 0
     }
 }
