@@ -66,7 +66,7 @@ each_step() {
     "$1" fuzzing fuzzers step Integration/fuzz.sh
     "$1" simulations cluster-simulations step simulate_clusters
     "$1" simulations room-simulations step env APUS_SIMULATION_SEEDS=300 Integration/test.sh --filter RoomSimulationTests
-    "$1" simulations,release drawn-simulations step env APUS_SIMULATION_FIRST=5001 APUS_SIMULATION_SEEDS=1000 \
+    "$1" simulations,release drawn-simulations step env APUS_SIMULATION_FIRST=7001 APUS_SIMULATION_SEEDS=1000 \
         Integration/test.sh --filter DrawnScenarioTests
     # The workflows cache .build as the release build.
     "$1" tests plain-swift-test step swift test --scratch-path .build-plain
