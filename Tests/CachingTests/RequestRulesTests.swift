@@ -30,12 +30,13 @@ struct RequestRulesTests {
 
     @Test func keyedHeaders() {
         for name in [
-            "Host", "X-Forwarded-Prefix", "X_Forwarded_Host", "X-Forwarded-Ssl", "X-Site", "x_site", "Remote-Name",
+            "Host", "X_Forwarded_Host", "X-Forwarded-Ssl", "X-Site", "x_site", "Remote-Name",
         ] {
             #expect(read("\(name): a").key != read("\(name): A").key, "\(name)")
             #expect(read("\(name): a").key == read("\(name.lowercased()): a").key, "\(name)")
         }
         #expect(read("X-Forwarded-For: a|X-Trace: a|Accept: a").key == read("").key)
+        #expect(read("X-Forwarded-Prefix: /a").key != read("X-Forwarded-Prefix: /b").key)
         #expect(rules.keyedVariables == [.cookie("team")])
     }
 }

@@ -19,7 +19,13 @@ package struct CacheKey: Hashable, Sendable {
     package func hash(into hasher: inout Hasher) { hasher.combine(self.digest) }
 
     package static func == (left: Self, right: Self) -> Bool {
-        left.digest == right.digest && left.route == right.route && left.bytes == right.bytes
+        guard left.digest == right.digest, left.route == right.route, left.bytes.count == right.bytes.count else {
+            return false
+        }
+        // Without an early exit, the compiler compares many bytes at once.
+        var difference: UInt8 = 0
+        for index in left.bytes.indices { difference |= left.bytes[index] ^ right.bytes[index] }
+        return difference == 0
     }
 
     /// The same key in a buffer without spare capacity, for keeping.

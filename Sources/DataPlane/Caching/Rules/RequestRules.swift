@@ -64,25 +64,25 @@ package final class RequestRules: Sendable {
         key.appendLine("target", UnsafeRawBufferPointer(rebasing: target))
         var traits: Traits = Traits()
         for line in HeaderLines(head) {
-            let isKeyed: Bool = self.read(line, into: &traits) || self.keyedNames.contains(line.name)
-            guard isKeyed, !self.unkeyedNames.contains(line.name) else { continue }
-            // HTTP/2 and HTTP/3 clients send the same names in lower case.
-            let start: Int = key.count
-            key += UnsafeRawBufferPointer(rebasing: head[line.range])
-            key.withUnsafeMutableBytes { key in
-                for index in start..<(start + line.name.count) { key[index] = ASCII.lowercased(key[index]) }
+            switch line.knownHeader {
+            case .host: key.appendLine("host", line.value)
+            case .xForwardedHost, .xForwardedProto, .xForwardedPort, .xForwardedPrefix:
+                // Only Apus and trusted proxies write these, always in one spelling.
+                if !self.unkeyedNames.contains(line.name) { key += UnsafeRawBufferPointer(rebasing: head[line.range]) }
+            case let known:
+                let isRoutine: Bool = known == .xForwardedFor || known == .xRealIP || known == .cdnLoop
+                let isKeyed: Bool = !isRoutine && self.read(line, into: &traits) || self.keyedNames.contains(line.name)
+                guard isKeyed, !self.unkeyedNames.contains(line.name) else { continue }
+                // HTTP/2 and HTTP/3 clients send the same names in lower case.
+                key += line.name.lazy.map(ASCII.lowercased)
+                key.appendLine("", line.value)
             }
         }
         return traits
     }
 
-    /// Updates the traits for one header, and returns whether it says which URL the client asked for.
+    /// Updates the traits for one header, and returns whether it may say which URL the client asked for.
     private func read(_ line: HeaderLines.Line, into traits: inout Traits) -> Bool {
-        switch line.knownHeader {
-        case .host, .xForwardedHost, .xForwardedProto, .xForwardedPort, .xForwardedPrefix: return true
-        case .xForwardedFor, .xRealIP, .cdnLoop: return false
-        default: break
-        }
         let name: UnsafeRawBufferPointer = line.name
         if line.isNamed("accept"), line.value.begins(with: "text/event-stream") { traits.wantsStream = true }
         if line.isNamed("user-agent") || name.begins(with: "accept") || name.begins(with: "sec-") { return false }

@@ -32,9 +32,10 @@ package struct HeaderLines: Sequence, IteratorProtocol {
     /// Returns the next header, or nil at the empty line.
     package mutating func next() -> Line? {
         let end = HeaderSyntax.firstIndex(ofControlByte: Octet.lineFeed, in: self.head, from: self.position)
-        guard end < self.head.count else { return nil }
+        guard end < self.head.count, let base = self.head.baseAddress else { return nil }
         let line = self.head[self.position..<end]
-        guard let colon = line.firstIndex(of: Octet.colon) else { return nil }
+        let colon: Int = base.firstIndex(of: Octet.colon, from: self.position, to: end)
+        guard colon < end else { return nil }
         let range = self.position..<(end + 1)
         self.position = end + 1
         return Line(
