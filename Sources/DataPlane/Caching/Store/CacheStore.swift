@@ -18,6 +18,8 @@ package final class CacheStore: Sendable {
         var order: EvictionOrder = EvictionOrder()
         var entries: Int = 0
         var evictions: Int = 0
+        /// The bytes evicted since ``takeTurnover()`` last returned true.
+        var turnover: Int = 0
         var lastSweep: (purge: UInt64, time: UInt64) = (0, 0)
     }
 
@@ -103,12 +105,22 @@ package final class CacheStore: Sendable {
             let hasEvicted: Bool = self.inventory.withLock { inventory in
                 guard let slot = inventory.order.nextVictim() else { return false }
                 if slot.entry != nil { inventory.evictions += 1 }
+                inventory.turnover += slot.queuedWeight
                 self.remove(slot, from: &inventory)
                 return true
             }
             guard hasEvicted else { return false }
         }
         return true
+    }
+
+    /// Returns whether an eighth of the capacity has been evicted since it last did.
+    package func takeTurnover() -> Bool {
+        self.inventory.withLock { inventory in
+            guard inventory.turnover > self.memory.capacity / 8 else { return false }
+            inventory.turnover = 0
+            return true
+        }
     }
 
     private func remove(_ slot: CacheSlot, from inventory: inout Inventory) {

@@ -57,9 +57,11 @@ extension ProxyServer {
         self.listenerResources.cache.invalidationHandler.withLock { $0 = handler }
     }
 
-    /// Frees the purged responses and those of removed routes, if that is due; call it every second.
+    /// Frees evicted and purged responses and those of removed routes, if that is due; call it every second.
     package func sweepCache() async {
         let (cache, now): (ResponseCache, UInt64) = (self.listenerResources.cache, NIODeadline.now().uptimeNanoseconds)
+        // Each thread has a heap, so what one has evicted is often of no use to the thread that stores next.
+        if cache.store.takeTurnover() { try? await BlockingQueue.computation.run { HeapTrimmer.trim() } }
         let isRouteGone: (@Sendable (Int) -> Bool)? = cache.routes.takeRemoved()
         guard isRouteGone != nil || cache.store.isSweepDue(at: now) else { return }
         try? await BlockingQueue.computation.run { cache.store.sweep(now: now) { isRouteGone?($0) == true } }
