@@ -91,6 +91,7 @@ final class HAProxyImporter {
                 ? "cluster nodes discover each other by gossip: see apus-cluster(7)" : "has no equivalent"
             importedConfig.comments.append(diagnostics.add(.notImported, text, at: section.position, advice))
         }
+        for section in sections where section.kind == "cache" { reportCacheLines(of: section) }
         readGlobalSettings(sections)
         importedConfig.addMatchDifferenceComments(sourceProxyName: "HAProxy")
         let headerFetch = #/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#

@@ -133,6 +133,25 @@ extension HAProxyRuleTranslator {
 }
 
 extension HAProxyImporter {
+    /// Reports the lines of a `cache` section that are not translated.
+    func reportCacheLines(of section: HAProxySection) {
+        let advice: [String: String] = [
+            "max-object-size": "a body may take a sixteenth of node.cache_memory, up to 16MiB",
+            "process-vary": "Apus always stores a response for each variant",
+            "max-secondary-entries": "only node.cache_memory limits the variants",
+        ]
+        for line in section.lines
+        where !["total-max-size", "max-age"].contains(line.keyword) && line.text != "process-vary on" {
+            let known: String? = advice[line.keyword]
+            diagnostics.add(
+                known == nil ? .notImported : .changed,
+                line.text,
+                at: line.position,
+                known ?? "has no equivalent"
+            )
+        }
+    }
+
     /// Sizes the node's cache like all `cache` sections together.
     func readCacheMemory() {
         guard importedConfig.listeners.contains(where: { $0.routes.contains { $0.settings["cache"] != nil } }) else {
