@@ -17,7 +17,7 @@ package struct CacheSettings: Sendable, Hashable {
 
     /// Whether `ttl` may name a status.
     ///
-    /// The excluded ones answer a client's range, precondition, expectation or credentials, which other clients do not share.
+    /// The excluded ones depend on a client's range, precondition, expectation or credentials, which other clients do not share.
     package static func allowsTTL(for status: Int) -> Bool {
         (200...599).contains(status) && ![206, 304, 401, 407, 412, 416, 417].contains(status)
     }
