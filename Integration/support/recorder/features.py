@@ -1,5 +1,5 @@
 # mypy: allow-untyped-calls
-"""Records the admin routes for additions, bans, certificates, rollouts and traffic reports."""
+"""Records the admin routes for additions, bans, certificates, purges, rollouts and traffic reports."""
 
 import base64
 import http.client
@@ -76,6 +76,10 @@ def of_changes(routes: Routes, work: str) -> None:
     routes.command("bans --json")
     routes.command("unban 192.0.2.8")
     routes.request("DELETE", "/v1/bans", {"client": "192.0.2.7"})
+
+    routes.request("POST", "/v1/purge", {"urls": ["http://a/page"], "prefixes": ["http://a/web"], "tags": ["news"], "all": True})
+    routes.command("purge http://a/page --prefix http://a/web --tag news")
+    routes.command("purge /page")
 
     for name in ["first", "second"]:
         Path(work, "site.yaml").write_text(json.dumps({"maps": {name: {"key": "${path}", "exact": {"/a": "b"}}}}))
