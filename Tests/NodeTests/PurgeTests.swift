@@ -51,6 +51,16 @@ struct PurgeTests {
         }
     }
 
+    @Test("a tag may keep the quotes of its header")
+    func quotedTag() async throws {
+        try await withNodes { socket, nodes throws in
+            #expect(try purge(#"{"tags": ["\"other\""]}"#, at: socket).status == 200)
+            #expect(try read([nodes[0]]) == ["old", "old"])
+            #expect(try purge(#"{"tags": ["\"t\""]}"#, at: socket).status == 200)
+            #expect(try read([nodes[0]]) == ["new", "new"])
+        }
+    }
+
     @Test("an invalid request purges nothing")
     func rejectsWhole() async throws {
         let urls = [
