@@ -242,6 +242,14 @@ is_at_least() {
     is_installed "$1" && dpkg --compare-versions "$(dpkg-query --show --showformat='${Version}' "$1")" ge "$2"
 }
 
+# Whether apt has a working source for bookworm-backports. Other sources may be broken.
+has_backports() {
+    local output
+    [[ -n $(apt-get indextargets --no-release-info 'Release: bookworm-backports' 'Identifier: Packages') ]] || return 1
+    output=$(as_root env LC_ALL=C apt-get update --quiet --error-on=any 2>&1) || exit_if_interrupted "$?"
+    ! grep '^E: .*bookworm-backports' <<<"$output" >&2
+}
+
 # Makes bookworm-backports available to apt. Debian moves backports to its archive when a release's regular support ends.
 add_backports() {
     local source list=/etc/apt/sources.list.d/apus-backports.list
@@ -249,21 +257,20 @@ add_backports() {
     # The archive keeps the last Release file, which expires.
     sources+=("[check-valid-until=no] ${APUS_DEBIAN_ARCHIVE:-http://archive.debian.org/debian}")
     as_root rm -f "$list"
-    if [[ $(apt-get indextargets --no-release-info) == *bookworm-backports* ]]; then
-        # Keep the system's own source while it works.
-        if as_root apt-get update --quiet --error-on=any >&2; then return; else exit_if_interrupted "$?"; fi
-        sources=("${sources[1]}")
-    fi
+    if has_backports; then return; fi
     for source in "${sources[@]}"; do
         log "adding bookworm-backports from ${source##* } to $list"
         echo "deb $source bookworm-backports main" | as_root tee "$list" >/dev/null
         as_root chmod 644 "$list"
+        # apt rejects all sources if two of them give different options for one repository.
+        apt-get indextargets --no-release-info >/dev/null || continue
         as_root apt-get update --quiet --error-on=any --no-list-cleanup --option Dir::Etc::SourceList="$list" \
             --option Dir::Etc::SourceParts=- >&2 && return
         exit_if_interrupted "$?"
     done
     # A broken source would make every later update fail.
     as_root rm -f "$list"
+    log "warning: no source of bookworm-backports works; fix apt's sources, or set APUS_DEBIAN_MIRROR or APUS_DEBIAN_ARCHIVE"
 }
 
 # Debian 12 has recent enough QUIC libraries only in its backports, from which apt takes nothing but the named packages. Other systems may
