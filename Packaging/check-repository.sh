@@ -92,6 +92,7 @@ check_image() {
     expect "  and an SPDX file lists its contents" grep --quiet libgnutls30 "${image%.tar.gz}.spdx.json"
     mkdir -p "$root/proc"
     tar --extract --gzip --to-stdout --wildcards --file "$image" '*/layer.tar' | as_root tar --extract --directory "$root"
+    expect "  and it names its distribution for scanners" grep --quiet '^ID=debian$' "$root/etc/os-release"
     expect "  and its program runs by itself" as_root unshare --mount --pid --fork --root="$root" --mount-proc \
         --setgid=65532 --setuid=65532 /usr/bin/apus version
 }

@@ -28,6 +28,8 @@ for file in /usr/bin/apus $(ldd /usr/bin/apus | grep --only-matching '/[^ ]*') /
     mkdir -p "$image/usr/share/doc/$package"
     cp --dereference "/usr/share/doc/$package/copyright" "$image/usr/share/doc/$package/"
 done
+# Scanners ignore the packages of a distribution that they cannot identify.
+cp --dereference /etc/os-release /etc/debian_version "$image/etc/"
 printf 'hosts: files dns\n' >"$image/etc/nsswitch.conf"
 printf 'root:x:0:0::/:\napus:x:65532:65532:Apus:/var/lib/apus:\n' >"$image/etc/passwd"
 printf 'root:x:0:\napus:x:65532:\n' >"$image/etc/group"
