@@ -98,7 +98,7 @@ extension KeyFileError {
     fileprivate var isInaccessible: Bool {
         self.issues.contains { failure in
             switch failure.problem {
-            case .unreadable, .notRegularFile: true
+            case .unreadable, .notCreated, .notRegularFile: true
             default: false
             }
         }

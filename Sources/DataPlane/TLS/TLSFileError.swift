@@ -1,3 +1,4 @@
+import Base
 import Glibc
 
 /// Why a file cannot be used for TLS, and what to do about it.
@@ -16,14 +17,8 @@ package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible
 
     /// Returns the error, with a remedy, for a failed read with this errno.
     static func unreadable(_ file: String, errno code: CInt) -> TLSFileError {
-        let remedy =
-            switch code {
-            case EACCES: "grant read access to the user that runs apus"
-            case EMFILE: "allow this process more open files (LimitNOFILE= in its systemd unit)"
-            case ENFILE: "allow this host more open files (sysctl fs.file-max)"
-            default: "check the path"
-            }
-        return TLSFileError(file, "cannot be read: \(String(cString: strerror(code))); \(remedy)")
+        let error: FileReadError = .system(code)
+        return TLSFileError(file, "cannot be read: \(error.reason); \(error.remedy)")
     }
 }
 

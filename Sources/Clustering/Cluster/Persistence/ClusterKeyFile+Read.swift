@@ -27,13 +27,13 @@ extension ClusterKeyFile {
                 let text = "# Signs sticky cookies.\n\(ClusterKey.generateBase64(using: &generator))\n"
                 try FileOperations.createIfMissing(path, with: Array(text.utf8))
             } catch {
-                throw KeyFileError(file: path, issues: [.init(line: nil, problem: .unreadable(error.message))])
+                throw KeyFileError(file: path, issues: [.init(line: nil, problem: .notCreated(error))])
             }
         }
         return try self.read(at: path)
     }
 
     private static func keyFileProblem(for failure: FileReadError) -> KeyFileError.Problem {
-        if case .system = failure { .unreadable(failure.reason) } else { .notRegularFile(failure.reason) }
+        if case .system = failure { .unreadable(failure) } else { .notRegularFile(failure.reason) }
     }
 }

@@ -7,8 +7,22 @@ package enum FileOperations {
         package var systemCall: String
         package var errno: CInt
 
+        /// The system's error message.
+        package var reason: String { String(cString: strerror(self.errno)) }
+
         /// The name of the failed system call and its error message.
-        package var message: String { "\(self.systemCall): \(String(cString: strerror(self.errno)))" }
+        package var message: String { "\(self.systemCall): \(self.reason)" }
+
+        /// What the operator can do so that the file can be written.
+        package var remedy: String {
+            switch self.errno {
+            case ENOENT: "create its directory and make it writable for the user that runs apus"
+            case EACCES, EROFS: "make its directory writable for the user that runs apus"
+            case ENOSPC, EDQUOT: "free space on its file system"
+            case EMFILE, ENFILE: FileReadError.system(self.errno).remedy
+            default: "check its directory and file system"
+            }
+        }
     }
 
     /// Replaces a file atomically: readers see either the old or the new contents, even after a crash.

@@ -23,4 +23,14 @@ package enum FileReadError: Error, Equatable, Sendable {
         case .pipeWithoutWriter: "it is a pipe with no writer"
         }
     }
+
+    /// What the operator can do about the error.
+    package var remedy: String {
+        switch self {
+        case .system(EACCES): "grant read access to the user that runs apus"
+        case .system(EMFILE): "allow this process more open files (LimitNOFILE= in its systemd unit)"
+        case .system(ENFILE): "allow this host more open files (sysctl fs.file-max)"
+        default: "check the path"
+        }
+    }
 }

@@ -1,0 +1,29 @@
+import Base
+import Glibc
+import Gossip
+import Testing
+
+@testable import Cluster
+
+@Suite("Reading and creating key files")
+struct KeyFileAccessTests {
+    private func readOrCreate(_ path: String) throws -> KeyRing {
+        var generator = SystemRandomNumberGenerator()
+        return try ClusterKeyFile.readOrCreate(at: path, using: &generator)
+    }
+
+    @Test func a_missing_file_is_not_blamed_on_permissions() throws {
+        let path = "\(try TestStateDirectory().path)/cluster.key"
+        let error = #expect(throws: KeyFileError.self) { try ClusterKeyFile.read(at: path) }
+        #expect(error?.description == "\(path): error: cannot be read: No such file or directory; check the path")
+    }
+
+    @Test func a_missing_directory_must_be_created() throws {
+        let path = "\(try TestStateDirectory().path)/none/sticky.key"
+        let error = #expect(throws: KeyFileError.self) { try self.readOrCreate(path) }
+        #expect(
+            error?.description == "\(path): error: cannot be created: No such file or directory; "
+                + "create its directory and make it writable for the user that runs apus"
+        )
+    }
+}
