@@ -26,4 +26,13 @@ struct KeyFileAccessTests {
                 + "create its directory and make it writable for the user that runs apus"
         )
     }
+
+    @Test func a_leftover_from_a_process_with_the_same_id_does_not_block_creation() throws {
+        let directory = try TestStateDirectory()
+        let (path, leftover) = ("\(directory.path)/sticky.key", "sticky.key.\(getpid())")
+        try directory.write(leftover, "")
+        _ = try self.readOrCreate(path)
+        #expect(try FileContents(path: path, maxSize: 100).fileStatus.st_mode & 0o777 == 0o600)
+        #expect(directory.names == ["sticky.key", leftover])
+    }
 }

@@ -58,7 +58,8 @@ package enum FileOperations {
 
     /// Creates a file that only the process's user can read, completely or not at all; an existing file is left as it is.
     package static func createIfMissing(_ path: String, with bytes: [UInt8]) throws(Failure) {
-        let temporaryPath = "\(path).\(getpid())"
+        // A process ID would not be unique among containers that share the directory.
+        let temporaryPath: String = "\(path).\(UInt64.random(in: .min ... .max))"
         let descriptor = open(temporaryPath, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(systemCall: "open", errno: errno) }
         defer { unlink(temporaryPath) }
