@@ -62,12 +62,12 @@ package enum FileOperations {
         let temporaryPath: String = "\(path).\(UInt64.random(in: .min ... .max))"
         let descriptor = open(temporaryPath, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(systemCall: "open", errno: errno) }
-        defer { unlink(temporaryPath) }
-        let count = bytes.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
-        let isWritten = count == bytes.count && fsync(descriptor) == 0
-        let reason = errno
-        close(descriptor)
-        guard isWritten else { throw Failure(systemCall: "write", errno: reason) }
+        defer {
+            close(descriptor)
+            unlink(temporaryPath)
+        }
+        try write(bytes, to: descriptor)
+        guard fsync(descriptor) == 0 else { throw Failure(systemCall: "fsync", errno: errno) }
         guard link(temporaryPath, path) == 0 || errno == EEXIST else { throw Failure(systemCall: "link", errno: errno) }
     }
 
