@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Runs three to five nodes under seeded faults, and checks what clients and servers saw against the manual's promises. Every third seed
-# includes a member of the previous release. A seed fixes the schedule, but not the timing. The run named "sabotage" breaks each promise on
-# purpose, and passes if all checkers notice. Needs root.
+# Runs up to five nodes under seeded faults, and checks what clients and servers saw against the manual's promises. A plain seed keeps its
+# hosts, and every third one includes a member of the previous release. With a "hosts-" seed, hosts join, depart, change names and return
+# with stale disks, and every second one includes such a member. A seed fixes the schedule, but not the timing. The run named "sabotage"
+# breaks each promise on purpose, and passes if all checkers notice. Needs root.
 #
-#   Integration/checks/faults/check.sh [SEED|sabotage]...    default: sabotage and the seeds 1 to 30
+#   Integration/checks/faults/check.sh [SEED|hosts-SEED|sabotage]...    default: sabotage, 1 to 30, and hosts-1 to hosts-16
 #
 #   APUS       the program to check; default: built from this repository
 #   APUS_OLD   the previous release; default: built from this repository's history
@@ -37,7 +38,7 @@ run_seed() {
     echo "$status" >"$WORK/$1.status"
 }
 
-if (($# == 0)); then set -- sabotage {1..30}; fi
+if (($# == 0)); then set -- sabotage {1..30} hosts-{1..16}; fi
 export -f run_seed
 export SUPPORT WORK
 # shellcheck disable=SC2016 # the other shell expands it

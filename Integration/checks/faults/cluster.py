@@ -1,6 +1,7 @@
 """The nodes under test, and the state that operators expect them to have. All paths are relative to the working directory."""
 
 import http.client
+import itertools
 import json
 import shutil
 import signal
@@ -13,13 +14,28 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lan import Lan, run
-from traffic import CACHED_HOST, CHECK_PORT, DATABASE_PORT, ERRORS, WEB_PORT, Clients, Server, in_background
+from probes import PROBES, Lifetime, SharedState, keep_probing
+from traffic import (
+    CACHED_HOST,
+    CHECK_PORT,
+    CLIENT,
+    DATABASE_PORT,
+    ERRORS,
+    OFFENDER,
+    VISITOR,
+    WEB_PORT,
+    Clients,
+    Rejection,
+    Server,
+    in_background,
+)
 
-LISTENERS = ["db", "quorum", "limited", "web", "cached"]
-CLIENT, VISITOR, OFFENDER = "10.0.2.1", "10.0.2.2", "10.0.2.3"
+LISTENERS = ["db", "quorum", "limited", "web", "cached", "probe"]
 SERVERS = {name: f"10.0.1.{index}" for index, name in enumerate("abcxy", 1)}
 MAX_CONNECTIONS = 2
 CLIENT_LIMIT = 2
+# Every node that joins gets an unused address.
+SPARE_HOSTS = 20
 
 
 def pool(servers, port, **settings):
@@ -45,18 +61,23 @@ class Purge:
 
 
 class Node:
-    def __init__(self, lan, number, host, program, is_old, quorum):
-        self.lan, self.number, self.host, self.program, self.is_old = lan, number, host, program, is_old
+    def __init__(self, cluster: "Cluster", number: int, host: str, is_old: bool, disk: str | None = None) -> None:
+        self.cluster, self.number, self.host, self.is_old = cluster, number, host, is_old
+        self.program = cluster.old_program if is_old else cluster.program
         self.name = f"n{number}"
+        # The state directory.
+        self.disk = disk or self.name
+        self.seeds: list[str] = []
+        self.has_departed = False
         # The page that is purged at this node.
         self.page = f"/cached/{number}"
-        self.process = None
+        self.process: subprocess.Popen[bytes]
         self.bad_exits = []
         self.pools = {
             "db": pool("abc", DATABASE_PORT, single_active=True, on_down="close", critical=True),
             "limited": pool("x", WEB_PORT, max_connections=MAX_CONNECTIONS),
             "web": pool("xy", WEB_PORT, algorithm="least_connections"),
-            "quorum": pool("abc", DATABASE_PORT, single_active={"quorum": quorum}, on_down="close"),
+            "quorum": pool("abc", DATABASE_PORT, single_active={"quorum": cluster.quorum}, on_down="close"),
         }
         self.database_pools = [name for name, settings in self.pools.items() if "single_active" in settings]
 
@@ -66,36 +87,49 @@ class Node:
     def port(self, listener):
         return 5000 + 10 * self.number + LISTENERS.index(listener)
 
+    @property
+    def gossip_address(self) -> str:
+        return f"{self.host}:{7000 + self.number}"
+
     def configure(self):
         listeners = {name: {"address": f"{self.host}:{self.port(name)}", "pool": name} for name in self.pools}
         listeners["web"]["client_limit"] = {"connections": CLIENT_LIMIT}
         listeners["cached"] = {"address": f"{self.host}:{self.port('cached')}", "pool": "web"} | ({} if self.is_old else {"cache": True})
+        listeners["probe"] = {"address": f"{self.host}:{self.port('probe')}", "pool": "web"}
         for name in self.database_pools:
             listeners[name]["protocol"] = "tcp"
-        seeds = [f"{host}:{7000 + number}" for number, host in enumerate(self.lan.hosts, 1)]
+        joining = {"join": self.seeds, "join_timeout": f"{self.cluster.join_timeout}s"}
         configuration = {
-            "node": {"name": self.name, "host": self.host, "threads": 1 + self.number % 2, "state_directory": f"{Path.cwd()}/{self.name}"},
-            "cluster": {"address": f"{self.host}:{7000 + self.number}", "key_file": f"{Path.cwd()}/key", "join": seeds},
+            "node": {"name": self.name, "host": self.host, "threads": 1 + self.number % 2, "state_directory": f"{Path.cwd()}/{self.disk}"},
+            "cluster": {"address": self.gossip_address, "key_file": f"{Path.cwd()}/key", **joining},
             "admin": {"address": f"unix:{Path.cwd()}/{self.name}.sock"},
             "drain": {"notice": "0s", "deadline": "1s"},
             "listeners": listeners,
             "pools": self.pools,
         }
-        Path(f"{self.name}.yaml").write_text(json.dumps(configuration))
+        Path(f"{self.name}.yaml").write_text(json.dumps(configuration | ({"rollout": True} if self.cluster.changes_hosts else {})))
 
     def start(self, keeps_state=True):
         if not keeps_state:
-            shutil.rmtree(self.name)
-        Path(self.name).mkdir(exist_ok=True)
+            shutil.rmtree(self.disk)
+        Path(self.disk).mkdir(exist_ok=True)
+        self.seeds = self.cluster.seeds()
         self.configure()
-        command = [*self.lan.prefix(self.host), self.program, "run", f"{self.name}.yaml"]
+        self.lifetime = Lifetime(self)
+        command = [*self.cluster.lan.prefix(self.host), self.program, "run", f"{self.name}.yaml"]
         with open(f"{self.name}.log", "ab") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log)
+        self.cluster.probe(self.lifetime)
 
     def stop(self, how=signal.SIGKILL):
+        self.lifetime.is_over = True
         self.process.send_signal(how)
         if (status := self.process.wait(60)) != (0 if how == signal.SIGTERM else -how):
             self.bad_exits.append(status)
+
+    def command(self, *words: str) -> list[str]:
+        """Returns the command line that runs an admin command at this node."""
+        return [self.program, *words, "--admin", f"unix:{Path.cwd()}/{self.name}.sock"]
 
     def call(self, path, method="GET", body=None):
         """Returns the JSON of a successful admin API request, and raises an error for any other."""
@@ -106,7 +140,7 @@ class Node:
             connection.request(method, path, None if body is None else json.dumps(body), {"Content-Type": "application/json"})
             response = connection.getresponse()
             if response.status >= 300:
-                raise http.client.HTTPException(f"{self} {path}: {response.status} {response.read()[:300]}")
+                raise Rejection(f"{self} {path}: {response.status} {response.read()[:1000]}")
             return json.load(response)
 
     def report(self):
@@ -117,35 +151,90 @@ class Node:
 
 
 class Cluster:
-    """Nodes beyond `host_count` are second instances. The node numbered `old` runs `old_program`."""
+    """Nodes beyond `host_count` are second instances. The node numbered `old` runs `old_program`.
 
-    def __init__(self, program, node_count, host_count, quorum, old_program=None, old=None):
-        self.hosts = [f"10.0.0.{number}" for number in range(1, host_count + 1)]
-        self.lan = Lan(self.hosts, [CLIENT, VISITOR, OFFENDER, *SERVERS.values()])
+    A cluster that changes hosts has spare addresses, and accepts rollouts.
+    """
+
+    def __init__(self, program, node_count, host_count, quorum, old_program=None, old=None, changes_hosts=False):
+        self.program, self.old_program, self.changes_hosts = program, old_program, changes_hosts
+        # An expired timeout excuses a node, so joins get more than the default in case the machine is slow.
+        self.join_timeout = 30 if changes_hosts else 10
+        addresses = [f"10.0.0.{number}" for number in range(1, host_count + SPARE_HOSTS * changes_hosts + 1)]
+        self.lan = Lan(addresses, [CLIENT, VISITOR, OFFENDER, *SERVERS.values()])
         self.servers = {name: Server(name, address) for name, address in SERVERS.items()}
         self.clients = Clients()
         self.quorum = quorum
         # The values that operators have set, by (pool, backend, key).
         self.overrides = {}
         self.is_banned = False
+        # The number of the last committed rollout.
+        self.revision = 0
+        self.rollouts = []
         self.purges = []
+        self.lifetimes: list[Lifetime] = []
+        self.departed: list[Node] = []
+        # The names of the nodes that departed without notice, and have not returned.
+        self.lost: set[str] = set()
         Path("key").touch(0o600)
         Path("key").write_text(run(program, "keygen"))
-        self.nodes = [
-            Node(self.lan, number, self.hosts[(number - 1) % host_count], old_program if number == old else program, number == old, quorum)
-            for number in range(1, node_count + 1)
-        ]
-        for node in self.nodes:
+        self.nodes: list[Node] = []
+        self.unused_numbers = itertools.count(node_count + 1)
+        self.add([Node(self, number, addresses[(number - 1) % host_count], number == old) for number in range(1, node_count + 1)])
+
+    @property
+    def hosts(self) -> list[str]:
+        return list(dict.fromkeys(node.host for node in self.nodes))
+
+    def seeds(self) -> list[str]:
+        """Returns the first instance of each current host, ready or not."""
+        return [next(node for node in self.nodes if node.host == host).gossip_address for host in self.hosts]
+
+    def new_node(self, is_old: bool = False, disk: str | None = None, number: int | None = None) -> Node:
+        """Returns a node on a host of its own. The number of a departed node gives it that node's name and address."""
+        number = number or next(self.unused_numbers)
+        return Node(self, number, self.lan.hosts[number - 1], is_old, disk)
+
+    def add(self, nodes: list[Node]) -> None:
+        self.nodes += nodes
+        for node in nodes:
+            self.lost.discard(node.name)
+            run(*self.lan.prefix(node.host), "ip", "link", "set", "eth0", "up")
+        for node in nodes:
             node.start()
             self.clients.start(node, [other.page for other in self.nodes])
+
+    def remove(self, node: Node, is_graceful: bool) -> None:
+        """Stops a node, and silences its address as if the host were switched off. The disk remains."""
+        node.has_departed = True
+        node.stop(signal.SIGTERM if is_graceful else signal.SIGKILL)
+        run(*self.lan.prefix(node.host), "ip", "link", "set", "eth0", "down")
+        self.nodes.remove(node)
+        self.departed.append(node)
+        if not is_graceful:
+            self.lost.add(node.name)
+
+    def probe(self, lifetime: Lifetime) -> None:
+        self.lifetimes.append(lifetime)
+        for probe in PROBES:
+            in_background(keep_probing, probe, lifetime, self.clients.stopping.is_set)
+
+    def expected_state(self) -> SharedState:
+        return SharedState(self.is_banned, bool(self.overrides.get(("web", "x", "drain"))), self.revision)
+
+    def newest_node(self) -> Node:
+        """Returns the first node that runs the program under test, or else the old member."""
+        return min(self.nodes, key=lambda node: node.is_old)
+
+    def writable_pools(self) -> list[str]:
+        return [name for name in self.nodes[0].database_pools if name != "quorum" or len(self.hosts) >= self.quorum]
 
     def hosts_except(self, *hosts):
         return [host for host in self.hosts if host not in hosts]
 
     def writers(self):
         """Returns the active backends by pool."""
-        node = next(node for node in self.nodes if not node.is_old)
-        return {name: pool["active"].get("backend") for name, pool in node.report().items() if name in node.database_pools}
+        return {name: pool["active"].get("backend") for name, pool in self.newest_node().report().items() if name in self.writable_pools()}
 
     def override(self, node, pool, backend, key, value):
         node.call(f"/v1/pools/{pool}/backends/{backend}", "PUT", {key: value})

@@ -3,7 +3,8 @@
 import signal
 from dataclasses import dataclass, field
 
-from cluster import OFFENDER, SERVERS
+from cluster import SERVERS, Node
+from traffic import OFFENDER
 
 
 @dataclass
@@ -19,6 +20,10 @@ class Impact:
     # Whether one side has a reason to choose another backend by itself.
     invites_failover: bool = False
     keeps_limit: bool = False
+    # Whether hosts join and none fails, so that ready nodes stay ready.
+    is_join: bool = False
+    # The nodes that join by the rules of the previous release, and may write before they know the active backend.
+    old_joiners: list[Node] = field(default_factory=list)
 
 
 # A fault is a generator that starts the fault, yields its impact, and ends it. The caller heals the network.
@@ -86,12 +91,12 @@ def cut_link(cluster, node):
 
 
 def block_inbound(cluster, node):
-    cluster.lan.drop(cluster.hosts_except(node.host), [node.host], "th dport 7001-7005")
+    cluster.lan.drop(cluster.hosts_except(node.host), [node.host], "th dport 7001-7099")
     yield Impact([node.host], is_partition=True)
 
 
 def block_outbound(cluster, node):
-    cluster.lan.drop([node.host], cluster.hosts_except(node.host), "th dport 7001-7005")
+    cluster.lan.drop([node.host], cluster.hosts_except(node.host), "th dport 7001-7099")
     yield Impact([node.host], is_partition=True)
 
 
@@ -132,8 +137,8 @@ def writer_vanishes(cluster, node, writers):
 
 
 def drain_writer(cluster, node, writers):
-    for pool in node.database_pools:
-        cluster.override(node, pool, writers[pool], "drain", True)
+    for pool, name in writers.items():
+        cluster.override(node, pool, name, "drain", True)
 
 
 def toggle_drain(cluster, node, _):

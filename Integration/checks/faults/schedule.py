@@ -1,20 +1,24 @@
-"""Runs one seed, and prints a line per round: schedule.py PROGRAM OLD-PROGRAM SEED|sabotage WORK"""
+"""Runs one seed, and prints a line per round: schedule.py PROGRAM OLD-PROGRAM SEED|hosts-SEED|sabotage WORK"""
 
 import os
 import random
 import socket
+import subprocess
 import sys
 import time
 import urllib.request
+from collections.abc import Iterable
+from contextlib import suppress
 
-from checkers import HISTORY, IDLE, STATE, Round
-from cluster import OFFENDER, SERVERS, Cluster, longest_cpu_wait
+from checkers import HISTORY, IDLE, STATE, Round, has_timed_out
+from cluster import SERVERS, Cluster, Node, longest_cpu_wait
 from faults import CHANGES, FAULTS, SWITCHES, Impact, raise_weight
-from traffic import ERRORS, in_background
+from rollouts import Departure, Rollout, roll_out
+from scenarios import QUORUM, Plan, changing_hosts
+from traffic import ERRORS, OFFENDER, PATIENCE_SECONDS, in_background
 
 APUS, APUS_OLD, SEED, WORK = os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2]), sys.argv[3], sys.argv[4]
 ROUNDS = 3
-PATIENCE_SECONDS = 60
 STARTED_AT = time.monotonic()
 
 
@@ -33,6 +37,12 @@ def state_violations(cluster, checkers):
     return found
 
 
+def unprobed_nodes(cluster: Cluster, since: float) -> dict[str, list[Node]]:
+    """Without samples, the checkers of a round would pass whatever a node does."""
+    nodes = [node for node in cluster.nodes if not node.lifetime.was_probed_since(since)]
+    return {"probes_reach_all_nodes": nodes} if nodes else {}
+
+
 def settle(find_problems):
     """Waits until there are no problems, and returns those that remain."""
     deadline = time.monotonic() + PATIENCE_SECONDS
@@ -41,28 +51,37 @@ def settle(find_problems):
     return problems
 
 
-def require(claim, problems):
+def report(claim: str, problems: object) -> None:
     if problems:
         load = f"threads waited for a CPU for up to {longest_cpu_wait():.0f} of {time.monotonic() - STARTED_AT:.0f} s"
         print(f"FAILED seed {SEED}: {claim}: {problems}; {load}")
+    else:
+        print(f"ok seed {SEED}: {claim}")
+
+
+def require(claim, problems):
+    report(claim, problems)
+    if problems:
         sys.exit(1)
-    print(f"ok seed {SEED}: {claim}")
 
 
-def run_round(cluster, fault, rng):
+def run_round(cluster, plan, rng):
     victim, seconds = rng.choice(cluster.nodes), rng.choice([2, 6, 11, 16, 20])
-    events = rng.sample(SWITCHES, rng.randint(0, 1)) + rng.sample(CHANGES, rng.randint(0, 2))
+    events = rng.sample(SWITCHES, rng.randint(0, 1)) + rng.sample(plan.changes, rng.randint(0, 2))
     rng.shuffle(events)
+    if plan.events is not None:
+        events, seconds = plan.events, 0
     # The visitor's requests end during the fault.
     release = cluster.fill_client_limit(victim)
     time.sleep(1)
-    started_at, writers, steps = time.monotonic(), cluster.writers(), fault(cluster, victim)
+    started_at, writers, state = time.monotonic(), cluster.writers(), cluster.expected_state()
+    steps = plan.fault(cluster, victim, **plan.arguments)
     cluster.servers["x"].peak = 0
     impact = next(steps)
     release.set()
     purges = [in_background(cluster.purge, node, rng.uniform(0, seconds)) for node in cluster.nodes]
     running = [node for node in cluster.nodes if node not in impact.stopped]
-    story = [f"{time.strftime('%T')} {fault.__name__} at {victim} for {seconds} s"]
+    story = [f"{time.strftime('%T')} {plan.fault.__name__}{f' {plan.arguments}' * bool(plan.arguments)} at {victim} for {seconds} s"]
     for event in events if running else []:
         time.sleep(rng.uniform(0, seconds / 4))
         node = rng.choice(running)
@@ -77,39 +96,73 @@ def run_round(cluster, fault, rng):
     time.sleep(3)
     for purge in purges:
         purge.join()
-    problems = settle(lambda: state_violations(cluster, STATE))
+    problems = settle(lambda: state_violations(cluster, STATE) or unprobed_nodes(cluster, since=started_at + seconds))
     if drained := [key for key, value in cluster.overrides.items() if key[0] in writers and value and not problems]:
         for key in drained:
-            cluster.override(next(node for node in cluster.nodes if not node.is_old), *key, False)
+            cluster.override(cluster.newest_node(), *key, False)
         problems = settle(lambda: state_violations(cluster, STATE))
-    round = Round(started_at, writers, impact, has_switch=bool(running and set(events) & set(SWITCHES)))
-    require(", ".join(story), problems or violations(HISTORY, cluster, round))
+    round = Round(started_at, writers, impact, has_switch=bool(running and set(events) & set(SWITCHES)), state=state)
+    story += [f"join_timeout excuses {lifetime.node}" for lifetime in cluster.lifetimes if has_timed_out(cluster, round, lifetime)]
+    if problems:
+        # A cluster that has not settled may not respond to the checkers, and cannot start another round.
+        with suppress(*ERRORS, KeyError):
+            problems |= violations(HISTORY, cluster, round)
+        require(", ".join(story), problems)
+    report(", ".join(story), violations(HISTORY, cluster, round))
+
+
+def run_rounds(cluster: Cluster, plans: Iterable[Plan], rng: random.Random) -> None:
+    require(f"{cluster.nodes} start on {len(cluster.hosts)} hosts", settle(lambda: state_violations(cluster, STATE)))
+    for plan in plans:
+        run_round(cluster, plan, rng)
+    cluster.clients.stop()
+    require("the nodes become idle", settle(lambda: state_violations(cluster, IDLE)))
 
 
 def run_seed(seed):
     rng = random.Random(seed)
     nodes, hosts = rng.choice([(3, 3), (3, 3), (4, 3), (4, 4), (5, 3), (5, 5)])
     cluster = Cluster(APUS, nodes, hosts, hosts // 2 + 1, APUS_OLD, old=rng.randint(1, nodes) if seed % 3 == 0 else None)
-    require(f"{cluster.nodes} start on {hosts} hosts", settle(lambda: state_violations(cluster, STATE)))
     # Consecutive seeds cover all faults.
-    for fault in [FAULTS[seed % len(FAULTS)], *rng.choices(FAULTS, k=ROUNDS - 1)]:
-        run_round(cluster, fault, rng)
-    cluster.clients.stop()
-    require("the nodes become idle", settle(lambda: state_violations(cluster, IDLE)))
+    faults = [FAULTS[seed % len(FAULTS)], *rng.choices(FAULTS, k=ROUNDS - 1)]
+    run_rounds(cluster, [Plan(fault, changes=CHANGES) for fault in faults], rng)
+
+
+def run_hosts_seed(seed: int) -> None:
+    rng, is_mixed = random.Random(seed), seed % 2 == 0
+    hosts = rng.randint(1 + is_mixed, 3)
+    cluster = Cluster(APUS, hosts, hosts, QUORUM, APUS_OLD, old=rng.randint(1, hosts) if is_mixed else None, changes_hosts=True)
+    # Consecutive seeds cover all scenarios, without and with an old member.
+    run_rounds(cluster, changing_hosts(cluster, rng, (seed - 1) // 2, is_mixed), rng)
 
 
 def sabotage():
     """Breaks every promise in the real cluster, while the checkers believe that nothing happens."""
-    cluster = Cluster(APUS, 3, 3, quorum=1)
+    cluster = Cluster(APUS, 3, 3, quorum=1, changes_hosts=True)
     require("the nodes start", settle(lambda: state_violations(cluster, STATE)))
-    first, _, last = cluster.nodes
-    round = Round(time.monotonic(), cluster.writers(), Impact([], keeps_limit=True), has_switch=False)
+    first, second, last = cluster.nodes
+    for _ in range(2):
+        roll_out(cluster, first)
+    require("a revision is rolled out", settle(lambda: state_violations(cluster, STATE)))
+    impact = Impact([], keeps_limit=True, is_join=True)
+    round = Round(time.monotonic(), cluster.writers(), impact, has_switch=False, state=cluster.expected_state())
     silent = {checker.__name__ for checker in STATE + IDLE + HISTORY} | {"nodes_are_ready"}
 
     def remaining():
         silent.difference_update(state_violations(cluster, STATE + IDLE), violations(HISTORY, cluster, round))
         return silent
 
+    roll_out(cluster, first)
+    cluster.rollouts[-1].departure = Departure(last.host, is_graceful=False, updated_hosts=[last.host], ended_at=0)
+    # The first command aborts a good rollout, and the second one undoes a commit, which a starting node then lacks.
+    aborted = Rollout(cluster, first, watch_seconds=600)
+    aborted.wait_for_updates(1)
+    subprocess.run(first.command("rollout", "back"), check=True, capture_output=True)
+    aborted.finish()
+    subprocess.run(first.command("rollout", "back", "1"), check=True, capture_output=True)
+    second.stop()
+    second.start()
+    require("a node restarts", settle(lambda: not second.lifetime.observations))
     raise_weight(cluster, first, None)
     first.call("/v1/pools/web/backends/y", "PUT", {"weight": 9})
     first.call("/v1/bans", "POST", {"client": OFFENDER, "expires": "1h"})
@@ -135,5 +188,7 @@ os.mkdir(WORK)
 os.chdir(WORK)
 if SEED == "sabotage":
     sabotage()
+elif SEED.startswith("hosts-"):
+    run_hosts_seed(int(SEED.removeprefix("hosts-")))
 else:
     run_seed(int(SEED))

@@ -5,19 +5,34 @@ import itertools
 import socket
 import threading
 import time
+from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
 ERRORS = (OSError, http.client.HTTPException)
-DATABASE_PORT, WEB_PORT, CHECK_PORT = 5432, 80, 8008
+DATABASE_PORT, WEB_PORT, CHECK_PORT, REVISION_PORT = 5432, 80, 8008, 4000
+CLIENT, VISITOR, OFFENDER = "10.0.2.1", "10.0.2.2", "10.0.2.3"
 CACHED_HOST = "shop.example"
 NUMBERS = itertools.count()
+PATIENCE_SECONDS = 60
+
+
+class Rejection(http.client.HTTPException):
+    """An error response of the admin API."""
 
 
 def in_background(function, *arguments):
     thread = threading.Thread(target=function, args=arguments, daemon=True)
     thread.start()
     return thread
+
+
+def wait_until(event: str, has_happened: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not has_happened():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"waited {PATIENCE_SECONDS} s until {event}")
+        time.sleep(0.1)
 
 
 class Server:
@@ -133,16 +148,16 @@ class Clients:
 
     def keep_reading(self, node, pages):
         for page in itertools.cycle(pages):
-            if self.stopping.wait(0.2):
+            if self.stopping.wait(0.2) or node.has_departed:
                 return
             self.read(node, page)
 
     def keep_posting(self, node):
-        while not self.stopping.wait(0.2):
+        while not self.stopping.wait(0.2) and not node.has_departed:
             self.post(node, "limited")
 
     def keep_writing(self, node, pool):
-        while not self.stopping.wait(0.2):
+        while not self.stopping.wait(0.2) and not node.has_departed:
             session = None
             # The timeout outlasts every fault, so that a resumed node still has its sessions.
             with suppress(OSError), socket.create_connection((node.host, node.port(pool)), 30) as connection:
