@@ -16,6 +16,7 @@ listeners:
       # With this route, the node responds only to the challenges of its own orders.
       - {match: {path_prefix: /.well-known/acme-challenge}, respond: {status: 404}}
       - {match: {path: /web}, pool: web}
+      - {match: {path: /rooms}, pool: rooms}
       - respond: {body: ok}
   secure:
     address: "127.0.0.1:0"
@@ -29,3 +30,6 @@ pools:
     single_active: true
     health_check: {type: tcp, interval: 200ms}
     backends: [{name: first, address: "unix:$work/first.sock"}, {name: second, address: "unix:$work/second.sock"}]
+  rooms:
+    sticky: {table: {key: "$${query:room}", ttl: 1h}}
+    backends: [{name: first, address: "unix:$work/rooms-first.sock"}, {name: second, address: "unix:$work/rooms-second.sock"}]

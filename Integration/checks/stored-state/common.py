@@ -51,11 +51,27 @@ def configure(template, work, values):
     return str(path)
 
 
-def start_writers(work):
-    """Starts the backends of the single_active pool."""
+class RoomHandler(JSONHandler):
+    def do_GET(self):
+        self.respond(self.server.name)
+
+    def log_message(self, *_):
+        pass
+
+
+def start_backends(work):
+    """Starts the backends of the single_active pool, and those of the sticky pool, which respond with their names."""
     for name in ["first", "second"]:
-        server = socketserver.UnixStreamServer(str(work / f"{name}.sock"), socketserver.BaseRequestHandler)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for prefix, handler in [("", socketserver.BaseRequestHandler), ("rooms-", RoomHandler)]:
+            server = socketserver.UnixStreamServer(str(work / f"{prefix}{name}.sock"), handler)
+            server.name = name
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+def room_backends(node, prefix):
+    """Returns the names of the backends that serve 16 sticky keys with a prefix."""
+    bodies = [get(node, "plain", f"/rooms?room={prefix}-{number}", {"X-Forwarded-For": "192.0.2.1"})[1] for number in range(16)]
+    return [body.strip('"') for body in bodies]
 
 
 def active_backend(node):
@@ -107,6 +123,7 @@ def observe(program, node, cookies):
         "list of certificates": rows("certificates", ignored=["ordered_by", "next_seconds"]),
         "host drain": node.tell("/v1/status")["host"]["drained"],
         "active backend": active_backend(node),
+        "backends of remembered sticky keys": room_backends(node, "remembered"),
         "served certificate": fingerprint,
         "list of additions": rows("additions"),
         "backends of the pool": sorted([row["address"], row["weight"]] for row in node.tell("/v1/pools")["pools"][0]["backends"]),

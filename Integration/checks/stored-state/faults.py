@@ -12,7 +12,14 @@ from program import Node, Program
 PROGRAM, RECORDING, WORK = Program(sys.argv[1]), Path(sys.argv[2]), Path(sys.argv[3])
 VALUES = json.loads((RECORDING / "manifest.json").read_text())["values"]
 # Each kind of file, and whether it stays in place when it cannot be read.
-FILES = {"additions-lb.txt": True, "certificates-lb.txt": True, "bans-lb.bin": False, "rollouts-lb/book": False, "blocklist-*.bin": False}
+FILES = {
+    "additions-lb.txt": True,
+    "certificates-lb.txt": True,
+    "bans-lb.bin": False,
+    "sticky-lb.bin": False,
+    "rollouts-lb/book": False,
+    "blocklist-*.bin": False,
+}
 # Each fault replaces a file, given its contents, and leaves it readable or not.
 FAULTS = {
     "empty": (lambda path, data: path.touch(), True),

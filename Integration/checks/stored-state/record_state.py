@@ -8,7 +8,7 @@ import threading
 import time
 from pathlib import Path
 
-from common import HOST, JSONHandler, acme_record, active_backend, configure, get, observe, start_writers
+from common import HOST, JSONHandler, acme_record, active_backend, configure, get, observe, room_backends, start_backends
 from oidc import log_in, start_provider
 from program import Node, Program, until
 
@@ -50,6 +50,11 @@ def fill(node, values):
     command(node, "drain", "writer/first")
     until("the switch", lambda: active_backend(node).get("backend") == "second")
     command(node, "undrain", "writer/first")
+    # Only the stored table keeps a later node from hashing half of these keys to the first backend.
+    command(node, "drain", "rooms/first")
+    assert set(room_backends(node, "remembered")) == {"second"}
+    command(node, "undrain", "rooms/first")
+    assert set(room_backends(node, "hashed")) == {"first", "second"}
     for line in COMMANDS:
         command(node, *line.split())
     get(node, "plain", "/trap", {"X-Forwarded-For": "192.0.2.9"})
@@ -76,7 +81,7 @@ def fill(node, values):
 def main():
     values = {"acme": sys.argv[4], "issuer": start_provider(KEY), "names": HOST, "blocklist": start_blocklist()}
     STATE.mkdir()
-    start_writers(WORK)
+    start_backends(WORK)
     node = Node(PROGRAM, configure(TEMPLATE, WORK, values), str(WORK / "admin.sock"))
     try:
         cookies = fill(node, values)

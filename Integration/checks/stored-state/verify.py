@@ -10,7 +10,7 @@ import threading
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from common import HOST, JSONHandler, acme_record, active_backend, configure, decode, get, observe, openssl, start_writers
+from common import HOST, JSONHandler, acme_record, active_backend, configure, decode, get, observe, openssl, start_backends
 from program import Node, Program, until
 
 PROGRAM, RECORDING, WORK = Program(sys.argv[1]), Path(sys.argv[2]), Path(sys.argv[3])
@@ -92,7 +92,7 @@ def main():
     os.umask(0o077)
     shutil.copytree(RECORDING / "state", WORK / "state", copy_function=shutil.copyfile)
     start_acme_server()
-    start_writers(WORK)
+    start_backends(WORK)
     # Resuming an order discards its stored challenges, so the node starts without that name.
     node = Node(PROGRAM, configure(RECORDING / "apus.yaml", WORK, MANIFEST["values"] | {"names": HOST}), str(WORK / "admin.sock"))
     try:

@@ -14,6 +14,8 @@ package enum Release: String, Sendable, CaseIterable {
     case ace5b3de
     /// Version 0.3.0, the first release with quorums, queue priorities and protocol 10.
     case r186ca88e = "186ca88e"
+    /// Version 0.4.0, the first release with the cache, sticky tables and protocol 11.
+    case r180fe952 = "180fe952"
 
     /// The release that is being recorded: tests write its files before they read them.
     private static let recorded = ProcessInfo.processInfo.environment["APUS_RECORD"]
