@@ -42,6 +42,8 @@ struct RolloutSimulation {
         var side = 0
         /// The clock skew in milliseconds.
         var skew: UInt64
+        /// When the process started, by its own clock.
+        var startedAt: UInt64 = 0
         /// The hashes of all revisions that the node has served.
         var servedHashes: Set<String> = []
     }
@@ -151,7 +153,7 @@ struct RolloutSimulation {
         node.machine = RolloutStateMachine(host: name, history: stored.history, now: now(at: name))
         (node.isAlive, node.isStarting, node.status.servedRevision) = (true, true, stored.revisionsToTryAtStartup.first)
         (node.status.processNonce, node.status.lastCheckedRolloutID) = (node.status.processNonce + 1, 0)
-        node.status.currentMetrics = CanaryHealthMetrics()
+        (node.status.currentMetrics, node.startedAt) = (CanaryHealthMetrics(), now(at: name))
         nodes[name] = node
     }
 
@@ -245,13 +247,28 @@ struct RolloutSimulation {
             let validated = nodes[name]?.machine.validatedStepCount ?? 0
             nodes[other]?.machine.recordValidation(ofRollout: own.latestAttempt?.id, stepCount: validated)
             if drawFault() { continue }
-            if nodes[name]?.machine.tryMergeHistory(theirs, now: times.own) == false {
-                let members = reached(from: name).compactMap { nodes[$0] }.map { ($0.status.host, $0.machine.history) }
-                nodes[name]?.machine.adoptMostCommonHistory(among: members, unresponsiveHostCount: 0)
-            }
+            if nodes[name]?.machine.tryMergeHistory(theirs, now: times.own) == false { vote(at: name) }
             statuses[other] = nodes[other]?.status
         }
         return statuses.compactMapValues(\.self)
+    }
+
+    private mutating func vote(at name: String) {
+        guard let node = nodes[name] else { return }
+        let members = reached(from: name).filter { $0 != name }.compactMap { nodes[$0] }.map {
+            HistoryVote(
+                host: $0.status.host,
+                history: $0.machine.history,
+                isReady: !$0.isStarting,
+                startedAt: $0.startedAt
+            )
+        }
+        nodes[name]?.machine.adoptMostCommonHistory(
+            among: members,
+            unresponsiveHostCount: 0,
+            isReady: !node.isStarting,
+            startedAt: node.startedAt
+        )
     }
 
     mutating func draw(below limit: Int) -> Int { Int.random(in: 0..<limit, using: &random) }

@@ -12,17 +12,18 @@ package struct RolloutCheckpoint: BinaryPackable, Sendable, Equatable {
 
     /// Decodes a stored checkpoint file, or returns nil if it is corrupt.
     package init?(encodedFile bytes: [UInt8]) {
-        let body = Array(bytes.dropFirst(Self.magic.count))
-        guard bytes.starts(with: Self.magic), let decoded = BinaryPacker.decode(Self.self, in: body) else { return nil }
-        self = decoded
-        if body == BinaryPacker.encode(history) {
-            // A checkpoint written by release 52edda9d contains only the rollout history, so derive the served revision
-            // from it.
-            servedRevision = history.latestAttempt?.baseRevision
+        guard bytes.starts(with: Self.magic) else { return nil }
+        let contents: [UInt8] = Array(bytes.dropFirst(Self.magic.count))
+        // Decode the body without its checksum, which would otherwise be read as the fields that older files lack.
+        let body: [UInt8] = contents.dropLast(Self.checksum(of: []).count)
+        if contents == body + Self.checksum(of: body) {
+            guard BinaryPacker.read(body, into: &self) else { return nil }
             return
         }
-        let size = Self.checksum(of: []).count
-        guard body.suffix(size).elementsEqual(Self.checksum(of: body.dropLast(size))) else { return nil }
+        // A checkpoint written by release 52edda9d contains only the rollout history, so derive the served revision
+        // from it.
+        guard BinaryPacker.read(contents, into: &history), contents == BinaryPacker.encode(history) else { return nil }
+        servedRevision = history.latestAttempt?.baseRevision
     }
 
     /// The contents of the checkpoint file: magic bytes, the serialized checkpoint and a checksum.
@@ -52,5 +53,6 @@ package struct RolloutCheckpoint: BinaryPackable, Sendable, Equatable {
     package mutating func pack(_ packer: inout BinaryPacker) {
         history.pack(&packer)
         packer.packOptional(&servedRevision)
+        history.packLineage(&packer)
     }
 }

@@ -8,9 +8,16 @@ package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
     package static let maxRolloutCount = 10
     /// How many of the latest successfully deployed configurations stay in the history, however many failed rollouts follow.
     private static let retainedBundleCount = 4
+    private static let maxLineageCount: Int = 16
 
     /// The rollouts, starting with the latest attempt.
     package private(set) var rollouts: [Rollout] = []
+
+    /// The IDs that identify this history's cluster after its rollouts were pruned and its hosts replaced, sorted.
+    ///
+    /// The first commit adds an ID. Both sides of a partition may add one, and a stopped host may know either, so a
+    /// merge keeps both. Releases before protocol 12 drop the lineage.
+    package private(set) var lineage: [String] = []
 
     package init() {}
 
@@ -89,9 +96,10 @@ package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
     }
 
     /// Whether both rollout histories come from the same cluster.
-    func isFromSameCluster(as other: Self) -> Bool {
-        rollouts.contains { own in other.rollouts.contains { $0.id == own.id } } || isContinuation(of: other)
-            || other.isContinuation(of: self)
+    package func isFromSameCluster(as other: Self) -> Bool {
+        if rollouts.contains(where: { own in other.rollouts.contains { $0.id == own.id } }) { return true }
+        guard lineage.isEmpty || other.lineage.isEmpty else { return lineage.contains(where: other.lineage.contains) }
+        return isContinuation(of: other) || other.isContinuation(of: self)
     }
 
     /// Whether this rollout history shares some hosts with `other` and begins after `other` ends.
@@ -101,6 +109,16 @@ package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
             return false
         }
         return oldest.generation > last.generation && !Set(last.hosts).isDisjoint(with: rollouts.flatMap(\.hosts))
+    }
+
+    mutating func mergeLineage(_ ids: [String]) {
+        lineage = Array(Set(lineage + ids).sorted().prefix(Self.maxLineageCount))
+    }
+
+    /// Derives a lineage ID from a rollout that is being committed, unless the history has one.
+    mutating func beginLineage(with commit: Rollout) {
+        guard lineage.isEmpty else { return }
+        lineage = [String(HashMixer.combine(commit.id, commit.times.began), radix: 16)]
     }
 
     package mutating func merge(_ others: [Rollout]) {
@@ -165,4 +183,7 @@ package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
         packer.packList(&rollouts)
         if packer.isDecoding { committedRolloutInEffect = committedRollouts.first }
     }
+
+    /// Packs the lineage, which must follow all fields of the enclosing format that older releases read.
+    package mutating func packLineage(_ packer: inout BinaryPacker) { packer.packStrings(&lineage) }
 }

@@ -73,34 +73,29 @@ package struct RolloutStateMachine: Sendable {
             guard history.stableRevision == nil else { return other.stableRevision == nil }
             if other.stableRevision != nil { history = RolloutHistory() }
         }
+        history.mergeLineage(other.lineage)
         mergeIntoHistory(other.rollouts)
         if isFromLeader || history.latestAttempt?.id != former { lastLeaderContact = now }
         return true
     }
 
-    /// Resolves a conflict between rollout histories from different clusters by adopting the one that the most hosts have.
+    /// Resolves a conflict between rollout histories from different clusters, and returns whether the local one lost.
     ///
-    /// The older history wins a tie. `members` holds the responses of all live members, and hosts that did not respond
-    /// count for the local history. Returns whether the local history was replaced.
+    /// `members` holds the responses of all live members. `isReady` and `startedAt` describe this node.
     @discardableResult
     package mutating func adoptMostCommonHistory(
-        among members: [(host: String, history: RolloutHistory)],
-        unresponsiveHostCount: Int
-    )
-        -> Bool
-    {
-        let all = members + [(localHostName, history)]
-        func historyRank(_ candidate: RolloutHistory, adding extra: Int = 0) -> (Int, UInt64, UInt64) {
-            let hosts = Set(all.filter { $0.history.isFromSameCluster(as: candidate) }.map(\.host))
-            let oldest = candidate.committedRollouts.last
-            return (hosts.count + extra, .max - (oldest?.times.began ?? .max), oldest?.id ?? 0)
-        }
-        let unrelated = members.map(\.history).filter { $0.stableRevision != nil && !$0.isFromSameCluster(as: history) }
-        guard let best = unrelated.max(by: { historyRank($0) < historyRank($1) }),
-            historyRank(best) > historyRank(history, adding: unresponsiveHostCount)
-        else { return false }
+        among members: [HistoryVote],
+        unresponsiveHostCount: Int,
+        isReady: Bool,
+        startedAt: UInt64
+    ) -> Bool {
+        let own: HistoryVote = .init(host: localHostName, history: history, isReady: isReady, startedAt: startedAt)
+        guard let best = own.winner(among: members, unresponsiveHostCount: unresponsiveHostCount) else { return false }
         history = best
-        for other in unrelated where other.isFromSameCluster(as: best) { mergeIntoHistory(other.rollouts) }
+        for other in members.map(\.history) where other.isFromSameCluster(as: best) {
+            history.mergeLineage(other.lineage)
+            mergeIntoHistory(other.rollouts)
+        }
         return true
     }
 
@@ -287,6 +282,7 @@ package struct RolloutStateMachine: Sendable {
     ) {
         var ended = rollout
         (ended.state, ended.failureReasons, ended.times.ended) = (state, Array(reasons.prefix(30)), unixMilliseconds)
+        if state == .done { history.beginLineage(with: ended) }
         mergeIntoHistory([ended])
         (supervisor, progressDescription) = (nil, nil)
     }

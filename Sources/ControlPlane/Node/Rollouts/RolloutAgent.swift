@@ -247,6 +247,8 @@ final class RolloutAgent: Sendable {
     /// Saves the rollout state to disk if it has changed, and reports a write failure in the node's status.
     private func save(_ history: RolloutHistory, _ taskState: inout TaskState) async {
         let status = self.state.withLockedValue { $0.status }
+        let former: RolloutHistory = taskState.checkpoint.history
+        if former.stableRevision != nil, !former.isFromSameCluster(as: history) { await self.preserve(former) }
         taskState.checkpoint.update(history, serving: status.servedRevision)
         guard taskState.checkpoint != taskState.savedCheckpoint, history.latestAttempt != nil,
             let store = self.store
@@ -264,6 +266,18 @@ final class RolloutAgent: Sendable {
             if reason != status.storageError {
                 self.logger.error("cannot save the rollout history", metadata: ["reason": "\(reason)"])
             }
+        }
+    }
+
+    /// Keeps the files of a replaced history, so that an operator can recover its revisions.
+    private func preserve(_ history: RolloutHistory) async {
+        guard let store = self.store else { return }
+        do {
+            let path: String = try await BlockingQueue.stateDirectory.run { try store.preserve(history) }
+            self.logger.notice("kept a copy of the replaced rollout history", metadata: ["directory": "\(path)"])
+        } catch {
+            let reason: String = (error as? InvalidConfigurationError)?.messages.first ?? "\(error)"
+            self.logger.error("cannot keep a copy of the replaced rollout history", metadata: ["reason": "\(reason)"])
         }
     }
 

@@ -32,6 +32,7 @@ final class RolloutService: Service {
             packer.packString(&self.leader)
             packer.packOptional(&self.status)
             packer.packInteger(&self.validatingStepCount)
+            self.history.packLineage(&packer)
         }
     }
 
@@ -203,9 +204,6 @@ final class RolloutService: Service {
     }
 
     /// Exchanges rollout histories with the named members and merges theirs.
-    ///
-    /// If a history is unrelated to the local one and so cannot be merged, this node asks all members for theirs to
-    /// decide which to keep.
     private func exchangeHistories(_ message: HistorySyncMessage, with names: [String]) async -> [String:
         HistorySyncMessage]
     {
@@ -213,21 +211,38 @@ final class RolloutService: Service {
         let unrelated = self.updateState { machine in
             responses.values.count { !machine.tryMergeHistory($0.history, now: Self.now) }
         }
-        if unrelated > 0 {
-            let all = await self.rpc.call(Self.rpcTopic, HistorySyncMessage(), expecting: HistorySyncMessage.self)
-            let members = all.values.map { (host: $0.status?.host ?? "", history: $0.history) }
-            let silent = Set(self.rpc.liveMembers.map(\.metadata.host)).subtracting(
-                members.map(\.host) + [self.agent.hostName]
-            )
-            if self.updateState({ $0.adoptMostCommonHistory(among: members, unresponsiveHostCount: silent.count) }) {
-                self.logger.warning(
-                    "replaced this node's rollout history with the cluster's, because the two were unrelated"
-                )
-            }
-        }
+        if unrelated > 0 { await self.resolveUnrelatedHistories() }
         let peers = self.rpc.membersWithEncryptedRPC
         self.contactedMembers.withLockedValue { $0 = $0.union(responses.keys).intersection(peers) }
         return responses
+    }
+
+    /// Fetches the histories of all members, to decide which of several unrelated ones to keep.
+    private func resolveUnrelatedHistories() async {
+        let members: [ClusterView.Member] = self.rpc.liveMembers
+        let responses: [String: HistorySyncMessage] =
+            await self.rpc.call(Self.rpcTopic, HistorySyncMessage(), expecting: HistorySyncMessage.self)
+        var silentHosts: Set<String> = Set(members.map(\.metadata.host)).subtracting([self.agent.hostName])
+        var votes: [HistoryVote] = []
+        for member in members {
+            guard let response = responses[member.identity.name] else { continue }
+            let (host, epoch): (String, UInt64) = (member.metadata.host, member.identity.epoch)
+            silentHosts.remove(host)
+            votes.append(
+                HistoryVote(host: host, history: response.history, isReady: member.metadata.isReady, startedAt: epoch)
+            )
+        }
+        let (isReady, epoch): (Bool, UInt64) = (self.agent.status.isReady, self.rpc.localIdentity.epoch)
+        let isReplaced: Bool = self.updateState {
+            $0.adoptMostCommonHistory(
+                among: votes,
+                unresponsiveHostCount: silentHosts.count,
+                isReady: isReady,
+                startedAt: epoch
+            )
+        }
+        guard isReplaced else { return }
+        self.logger.error("replaced this node's rollout history with the cluster's, because the two were unrelated")
     }
 
     /// The rollout list for the dashboard, without authors, notes and errors, cached for up to a second.

@@ -58,6 +58,19 @@ struct RolloutStore: Sendable {
         }
     }
 
+    /// Keeps a copy of the stored history and its bundles, before an unrelated history replaces them.
+    ///
+    /// - Returns: The directory of the copy.
+    func preserve(_ history: RolloutHistory) throws(InvalidConfigurationError) -> String {
+        // No release deletes entries whose names begin with "book".
+        let id: String = String(history.latestAttempt?.id ?? 0, radix: 16)
+        let path: String = "\(self.directoryPath)/book.replaced-\(id)"
+        if access(path, F_OK) != 0, let error = DirectoryCopy.create(path, from: self.directoryPath) {
+            throw InvalidConfigurationError([error])
+        }
+        return path
+    }
+
     /// Reads a configuration bundle from disk, or returns nil if it is missing or corrupt.
     func readBundle(_ hash: String) -> [UInt8]? {
         guard hash.allSatisfy(\.isHexDigit) else { return nil }

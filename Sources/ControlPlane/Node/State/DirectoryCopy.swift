@@ -1,0 +1,44 @@
+import Base
+import Glibc
+
+/// Copies directories whose files are only ever replaced, never modified, so that the copies can be hard links.
+enum DirectoryCopy {
+    private static let maxFileSize: Int = 512 << 20
+
+    /// Creates `target` with the regular files of `source`, completely or not at all; blocks.
+    ///
+    /// - Returns: An error message, or nil on success.
+    static func create(_ target: String, from source: String) -> String? {
+        let split: String.Index = target.lastIndex(of: "/").map(target.index(after:)) ?? target.startIndex
+        let temporary: String = "\(target[..<split]).\(target[split...]).new"
+        _ = PrivateTemporaryDirectory.remove(temporary)
+        defer { _ = PrivateTemporaryDirectory.remove(temporary) }
+        guard mkdir(temporary, 0o700) == 0 else { return "\(temporary): \(String(cString: strerror(errno)))" }
+        for name in FileOperations.entryNames(in: source) where !name.hasSuffix(".new") {
+            let (original, copy): (String, String) = ("\(source)/\(name)", "\(temporary)/\(name)")
+            guard self.modificationTime(ofFile: original) != nil, link(original, copy) != 0, errno != ENOENT else {
+                continue
+            }
+            if let error = self.copyFile(original, to: copy) { return error }
+        }
+        return rename(temporary, target) == 0 ? nil : "\(target): \(String(cString: strerror(errno)))"
+    }
+
+    /// Copies a file's contents atomically, and returns an error message on failure; blocks.
+    static func copyFile(_ source: String, to target: String) -> String? {
+        switch StateFile(path: source, maxSize: self.maxFileSize, ifUnreadable: .protect).load(isReadOnly: true, { $0 })
+        {
+        case .loaded(let bytes):
+            StateFile(path: target, maxSize: self.maxFileSize, ifUnreadable: .protect).replace(with: bytes)
+        case .missing, .invalid: nil
+        case .unreadable(let reason): "\(source): \(reason)"
+        }
+    }
+
+    /// Returns the time since 1970 at which a regular file was last written, or nil if there is no such file.
+    static func modificationTime(ofFile path: String) -> Duration? {
+        var status: stat = stat()
+        guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return nil }
+        return .seconds(status.st_mtim.tv_sec) + .nanoseconds(status.st_mtim.tv_nsec)
+    }
+}
