@@ -39,7 +39,7 @@ package enum ReloadCause: Sendable {
 extension ProxyServer {
     /// Applies a configuration's listeners and pools, or throws and changes nothing.
     ///
-    /// Calls must not overlap.
+    /// Calls must not overlap. Before ``beginAccepting()``, all listeners stay paused.
     ///
     /// - Parameters:
     ///   - configuration: The new configuration.
@@ -50,10 +50,7 @@ extension ProxyServer {
     package func reload(_ configuration: Configuration, cause: ReloadCause = .file, onApplied: () -> Void = {})
         async throws
     {
-        // If the node is still starting, delay the reload until its listeners are accepting, which takes seconds at most.
-        while !self.state.withLockedValue({ $0.areAllListenersAccepting }) {
-            try await Task.sleep(for: .milliseconds(10))
-        }
+        try await self.openBoundListeners()
         let (previous, listeners) = self.state.withLockedValue {
             (PoolsBeforeReload($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
         }
@@ -157,6 +154,12 @@ extension ProxyServer {
         var bound = bound
         for (index, open) in self.state.withLockedValue({ $0.listeners }).enumerated() {
             let ports = bound.removeValue(forKey: open.name) ?? []
+            let isPaused: Bool = self.state.withLockedValue { state in
+                state.listeners[index].updateIfPaused {
+                    $0.quicSockets = $0.listener.isHTTP3Enabled ? $0.quicSockets + ports : []
+                }
+            }
+            if isPaused { continue }
             let started = await self.listenerOpener.startQUIC(
                 on: ports,
                 listenerName: open.name,
@@ -291,6 +294,7 @@ extension ProxyServer {
                     (open.tls, open.routes) = (tls, settings.routes)
                     open.name = listener.name
                     open.configuration = listener
+                    open.updateIfPaused { ($0.listener, $0.settings) = (listener, settings) }
                     plan.keptListeners.append(open)
                 }
             }

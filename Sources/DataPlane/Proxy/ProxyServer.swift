@@ -61,6 +61,8 @@ package final class ProxyServer: Sendable {
         var boundListeners: [BoundListener] = []
         /// The listener that is being registered with its event loop.
         var openingListener: BoundListener?
+        /// Whether ``ProxyServer/beginAccepting()`` was called, so that new listeners accept at once.
+        var isAccepting: Bool = false
         /// Whether the listeners are closed or being closed.
         var isClosing = false
         /// Generates the random seeds of the pool supervisors that later reloads create.
@@ -111,7 +113,9 @@ package final class ProxyServer: Sendable {
         }
 
         /// Whether all listeners bound at startup are accepting.
-        var areAllListenersAccepting: Bool { self.boundListeners.isEmpty && self.openingListener == nil }
+        var areAllListenersAccepting: Bool {
+            self.isAccepting && self.boundListeners.isEmpty && self.openingListener == nil
+        }
 
         /// Returns a report for each listener with its configuration filled in, but no counters.
         mutating func describeListeners() -> [ListenerReport] {
@@ -235,60 +239,7 @@ package final class ProxyServer: Sendable {
         self.clusterBridge.setPools(ListPatch(all: supervisors))
     }
 
-    // MARK: Start
-
-    /// Binds all listeners; clients wait in the kernel's queues until ``beginAccepting()``.
-    ///
-    /// - Throws: ``ListeningSocket/Failure`` for a listener that cannot be bound; those bound before it are closed.
-    package func bindListeners() async throws {
-        do {
-            let configuration = self.state.withLockedValue { $0.configuration }
-            try self.listenerResources.loadResources(for: configuration)
-            self.quicSharedState.setKeys(try self.quicSharedState.readKeys(for: configuration))
-            for listener in configuration.listeners {
-                let bound = try self.listenerOpener.bind(listener)
-                self.state.withLockedValue { $0.boundListeners += bound }
-            }
-        } catch {
-            await self.stopAccepting()
-            throw error
-        }
-    }
-
-    package func start() async {
-        let supervisors = self.state.withLockedValue { $0.supervisors }
-        // This cannot fail, because the control loop runs until the node exits.
-        try? await self.controlLoop.submit {
-            for supervisor in supervisors { supervisor.start() }
-            if self.supervisorFactory.dependencies.isClustered { self.clusterBridge.start(on: self.controlLoop) }
-        }.get()
-    }
-
-    /// Starts accepting on all bound listeners.
-    ///
-    /// - Throws: The error from registering a listener with its event loop, after closing all listeners.
-    package func beginAccepting() async throws {
-        while let bound = self.state.withLockedValue({ $0.takeBoundListener() }) {
-            do {
-                try await self.open(bound)
-            } catch {
-                self.state.withLockedValue { $0.openingListener = nil }
-                await self.stopAccepting()
-                throw error
-            }
-        }
-    }
-
-    /// Opens and records a listener, but closes it again if shutdown has started.
-    func open(_ bound: BoundListener) async throws {
-        let open = try await self.listenerOpener.open(bound, at: self.state.withLockedValue { $0.listeners.count })
-        let isClosing = self.state.withLockedValue { state in
-            state.openingListener = nil
-            if !state.isClosing { state.listeners.append(open) }
-            return state.isClosing
-        }
-        if isClosing { await open.close { _ = await self.pingWorkers() } }
-    }
+    // MARK: Status
 
     /// The listeners' names and the addresses they are bound to, with the ports that the kernel chose.
     package var listenerAddresses: [(name: String, address: Endpoint)] {

@@ -139,6 +139,7 @@ final class ProxyHarness {
             )
             self.server.state.withLockedValue { $0.listeners.append(open) }
         }
+        self.server.state.withLockedValue { $0.isAccepting = true }
     }
 
     // MARK: Actions

@@ -139,19 +139,9 @@ struct ListenerOpener: Sendable {
         }
     }
 
-    /// Starts accepting on a bound socket, and closes it on failure.
-    ///
-    /// `listenerIndex` is the number of listeners that are already open.
-    func open(_ bound: BoundListener, at listenerIndex: Int) async throws -> OpenListener {
-        let text = Endpoint(bound.socket.localAddress).text
+    /// Adds a listener to the event loops without accepting, and closes its socket on failure.
+    func openPaused(_ bound: BoundListener) async throws -> OpenListener {
         do {
-            let dispatchers = try await self.makeDispatchers(of: bound)
-            let acceptor = try await self.startAcceptor(of: bound, at: listenerIndex, dispatchers: dispatchers)
-            let metadata: Logger.Metadata = ["listener": "\(bound.listener.name)", "address": "\(text)"]
-            self.logger.notice("listening", metadata: metadata)
-            if bound.socket.usesIPFreeBind {
-                self.logger.warning("listen address is not assigned to this host yet", metadata: metadata)
-            }
             return OpenListener(
                 name: bound.listener.name,
                 configuration: bound.listener,
@@ -160,18 +150,35 @@ struct ListenerOpener: Sendable {
                 tls: bound.settings.tls,
                 routes: bound.settings.routes,
                 concurrencyLimits: bound.settings.concurrencyLimits,
-                acceptor: acceptor,
-                dispatchers: dispatchers,
-                quicAcceptors: await self.startQUIC(
-                    on: bound.quicSockets,
-                    listenerName: bound.listener.name,
-                    dispatchers: dispatchers
-                )
+                acceptor: PausedAcceptor(bound: bound),
+                dispatchers: try await self.makeDispatchers(of: bound)
             )
         } catch {
             bound.socket.close()
             throw error
         }
+    }
+
+    /// Starts accepting on a paused listener, and closes its socket on failure.
+    ///
+    /// `listenerIndex` is the listener's position among the open ones.
+    func resume(_ listener: OpenListener, at listenerIndex: Int) async throws -> OpenListener {
+        guard let bound = (listener.acceptor as? PausedAcceptor)?.bound else { return listener }
+        var open: OpenListener = listener
+        do {
+            open.acceptor = try await self.startAcceptor(of: bound, at: listenerIndex, dispatchers: open.dispatchers)
+        } catch {
+            bound.socket.close()
+            throw error
+        }
+        let metadata: Logger.Metadata = ["listener": "\(open.name)", "address": "\(Endpoint(open.address).text)"]
+        self.logger.notice("listening", metadata: metadata)
+        if bound.socket.usesIPFreeBind {
+            self.logger.warning("listen address is not assigned to this host yet", metadata: metadata)
+        }
+        open.quicAcceptors =
+            await self.startQUIC(on: bound.quicSockets, listenerName: open.name, dispatchers: open.dispatchers)
+        return open
     }
 
     /// Adds the listener to all event loops.

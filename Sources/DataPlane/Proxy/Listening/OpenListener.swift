@@ -27,6 +27,15 @@ struct OpenListener: Sendable {
     /// Only a listener's first socket has any.
     var quicAcceptors: [QUICAcceptor] = []
 
+    /// Changes what a paused listener will accept with, and returns whether it is paused.
+    @discardableResult
+    mutating func updateIfPaused(_ change: (inout BoundListener) -> Void) -> Bool {
+        guard var paused = self.acceptor as? PausedAcceptor else { return false }
+        change(&paused.bound)
+        self.acceptor = paused
+        return true
+    }
+
     /// Stops accepting connections.
     ///
     /// `waitForEventLoops` waits for every event loop to run once.
@@ -45,4 +54,13 @@ struct BoundListener: Sendable {
     ///
     /// Those opened by this node close when they are deallocated.
     var quicSockets: [QUICSockets] = []
+}
+
+/// Stands in for the acceptor of a listener whose clients wait in the kernel's queue until the node can serve.
+struct PausedAcceptor: ConnectionAcceptor {
+    var bound: BoundListener
+
+    var hasSocketFailed: Bool { false }
+
+    func close(waitForEventLoops: () async -> Void) async { self.bound.socket.close() }
 }

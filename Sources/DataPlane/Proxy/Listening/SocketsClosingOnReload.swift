@@ -17,7 +17,9 @@ struct SocketsClosingOnReload {
     /// Collects the stream sockets of removed listeners, except those held by systemd.
     init(of removed: [OpenListener]) {
         let acceptors = removed.compactMap { $0.acceptor as? SocketAcceptor }
-        self.init(acceptors.filter { !$0.hasSocketFailed }.map(\.socket))
+        let paused: [ListeningSocket] = removed.filter { $0.configuration.udpSessionLimits == nil }
+            .compactMap { ($0.acceptor as? PausedAcceptor)?.bound.socket }.filter { !$0.isInheritedFromSystemd }
+        self.init(acceptors.filter { !$0.hasSocketFailed }.map(\.socket) + paused)
     }
 
     /// Opens a listening socket, if necessary sharing its port with the sockets that the reload will close.
