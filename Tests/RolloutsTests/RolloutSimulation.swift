@@ -223,7 +223,7 @@ struct RolloutSimulation {
         let (all, now) = (reached(from: name), now(at: name))
         if nodes[name]?.isStarting == true {
             sync(name)
-            nodes[name]?.machine.abandonInterruptedRollout(unixMilliseconds: now)
+            nodes[name]?.machine.abandonInterruptedRollout(liveHosts: Set(all), unixMilliseconds: now)
             nodes[name]?.isStarting = false
         }
         let living = Dictionary(uniqueKeysWithValues: all.map { ($0, $0) })

@@ -20,6 +20,10 @@ package enum GossipEvent: Sendable {
     ///
     /// The list is replaced, but members found through the old seeds stay known.
     case seeds([PeerAddress])
+    /// The node is still looking for the cluster's state, so it contacts the seeds at which it knows no member.
+    case searchSeeds
+    /// Exchange the full state with the member of this name.
+    case copyState(from: String)
     /// The timer requested by ``GossipEffect/wake(at:)`` fired.
     ///
     /// Firing early or late is harmless.
@@ -96,6 +100,8 @@ package enum GossipEffect: Sendable, Equatable {
     case persistOverrides([BackendOverride])
     /// The cluster's state was fetched from a member for the first time.
     case joined
+    /// The result of ``GossipEvent/copyState(from:)``.
+    case stateCopied(from: String, isComplete: Bool)
     /// No other node was found at any seed address; discovery continues.
     case noPeersFound
     /// Another live node has this node's name and the same or a later epoch (process start time).

@@ -155,6 +155,8 @@ package struct GossipStateMachine: Sendable {
         switch event {
         case .start(let seeds): start(seeds: seeds)
         case .seeds(let addresses): replaceSeeds(addresses)
+        case .searchSeeds: searchSeeds()
+        case .copyState(let name): copyState(fromMember: name)
         case .timer: break
         case .packet(let payload, let sender, let source): receive(payload, from: sender, source: source)
         case .sendFailed(let address): sendFailed(to: address)

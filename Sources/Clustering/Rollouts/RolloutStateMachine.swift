@@ -27,10 +27,13 @@ package struct RolloutStateMachine: Sendable {
     private var lastLocallyStartedRolloutID: UInt64?
     /// The rollout that this node was validating or serving when its previous process ended.
     private let interruptedRolloutID: UInt64?
+    /// The rollout that was running when the stored history was written.
+    private let storedRolloutID: UInt64?
 
     /// Creates the rollout state of a starting node from its stored rollout history.
     package init(host: String, history: RolloutHistory, now: UInt64) {
         (self.localHostName, self.history, lastLeaderContact) = (host, history, now)
+        storedRolloutID = history.runningRollout?.id
         interruptedRolloutID = history.runningRollout.flatMap {
             ($0.startedStepCount == 0 ? $0.hosts : $0.updatedHosts).contains(host) ? $0.id : nil
         }
@@ -49,13 +52,17 @@ package struct RolloutStateMachine: Sendable {
 
     /// Abandons the rollout that was in progress when this node's previous process ended, since it may have caused a crash.
     ///
-    /// Call this after the first exchange of rollout histories with the other members.
-    package mutating func abandonInterruptedRollout(unixMilliseconds: UInt64) {
-        guard let running = history.runningRollout, running.id == interruptedRolloutID else { return }
+    /// After all hosts were renamed, nobody would end the stored rollout, so it is abandoned too. Call this after the
+    /// first exchange of rollout histories with the other members.
+    package mutating func abandonInterruptedRollout(liveHosts: Set<String>, unixMilliseconds: UInt64) {
+        guard let running = history.runningRollout, running.id == storedRolloutID,
+            running.id == interruptedRolloutID || liveHosts.isDisjoint(with: running.hosts)
+        else { return }
+        let hosts: [String] = running.id == interruptedRolloutID ? [localHostName] : running.hosts
         end(
             running,
             as: .abandoned,
-            failureReasons: [RolloutSupervisor.unresponsiveHostsMessage(for: [localHostName])],
+            failureReasons: [RolloutSupervisor.unresponsiveHostsMessage(for: hosts)],
             unixMilliseconds: unixMilliseconds
         )
     }

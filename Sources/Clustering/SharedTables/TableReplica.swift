@@ -145,23 +145,26 @@ package final class TableReplica: Sendable {
         return peers.filter { $0 > name } + peers.filter { $0 < name }
     }
 
-    /// Copies the cluster's entries at startup, and returns whether the copy is complete.
+    /// Copies all entries of these members, and returns whether they all responded.
     ///
-    /// The copy comes from one member that has finished starting or, failing that, from all members.
-    package func tryInitialSync() async -> Bool {
+    /// A clock that is ahead expires entries early, so other members are queried too if all of these have such a clock.
+    package func copy(from members: [String]) async -> Bool {
         state.withLock { $0.isInitialSyncRunning = true }
         defer { state.withLock { $0.isInitialSyncRunning = false } }
-        var isComplete = true
-        for member in peersInRingOrder {
-            let page = await pullChanges(fromMember: member, isInitialSync: true)
-            if page == nil { isComplete = false }
-            guard let page, !page.isSenderInInitialSync, !isSenderClockAhead(page) else { continue }
-            isComplete = true
-            break
+        var mayLackEntries: Bool = !members.isEmpty
+        for member in members {
+            guard let page = await pullChanges(fromMember: member, isInitialSync: true) else { return false }
+            mayLackEntries = mayLackEntries && isSenderClockAhead(page)
         }
-        if isComplete { state.withLock { $0.isStarting = false } }
-        return isComplete
+        for member in peersInRingOrder where mayLackEntries && !members.contains(member) {
+            guard let page = await pullChanges(fromMember: member, isInitialSync: true) else { continue }
+            mayLackEntries = page.isSenderInInitialSync || isSenderClockAhead(page)
+        }
+        return true
     }
+
+    /// Lets starting members of older releases take this replica for the cluster's.
+    package func finishStartup() { state.withLock { $0.isStarting = false } }
 
     /// Pulls table changes from the next responding member in name order, so that every entry eventually reaches all members.
     ///

@@ -85,9 +85,14 @@ final class ConfigurationReloader: Sendable {
     ///
     /// Concurrent calls are serialized, so each one reads the file after the call was made.
     func reload() async -> ReloadOutcome {
-        // A reload must not report readiness to systemd before startup has. Wait outside the reload queue, because
-        // startup uses that queue too.
+        // Wait outside the reload queue, because startup uses that queue too.
         await self.readiness.waitForStartupOrShutdown()
+        return await self.reloadWithoutWaitingForStartup()
+    }
+
+    /// Reloads the configuration even if the listeners do not accept yet, which a node needs for the cluster's revision.
+    func reloadWithoutWaitingForStartup() async -> ReloadOutcome {
+        await self.readiness.waitUntilListenersBound()
         let outcome =
             await self.reloadQueue.runUnlessQueueIsFull { await self.performReload() }
             ?? .unavailable("too many reloads are waiting")
@@ -100,7 +105,9 @@ final class ConfigurationReloader: Sendable {
     private func performReload() async -> ReloadOutcome {
         // A reload during shutdown would reopen the listeners.
         guard !self.readiness.isShuttingDown else { return .unavailable("the node is shutting down") }
-        SystemdNotifier.notifyReloading()
+        // A reload must not report readiness to systemd before startup has.
+        let notifiesSystemd: Bool = self.readiness.isStartupNotified
+        if notifiesSystemd { SystemdNotifier.notifyReloading() }
         // Reopen a rotated access log even if the rest of the reload fails.
         self.proxy.accessLogs.reopen()
         let outcome: ReloadOutcome
@@ -122,8 +129,20 @@ final class ConfigurationReloader: Sendable {
         // Release the map files that were cached during validation, whether or not the reload succeeded.
         ParsedVariableMapFileCache.shared.removeAll()
         self.readiness.recordReload(outcome)
-        SystemdNotifier.notifyReady(status: "the last reload \(outcome.summary)")
+        if notifiesSystemd { SystemdNotifier.notifyReady(status: "the last reload \(outcome.summary)") }
         return outcome
+    }
+
+    /// Starts accepting clients, after any reload in progress.
+    func beginAccepting() async throws {
+        var result: Result<Void, any Error>?
+        while result == nil {
+            result = await self.reloadQueue.runUnlessQueueIsFull {
+                do { return .success(try await self.proxy.beginAccepting()) } catch { return .failure(error) }
+            }
+            await Task.yield()
+        }
+        try result?.get()
     }
 
     /// Resolves the backends of the active configuration and passes them to the data plane.

@@ -57,14 +57,23 @@ struct CertificateSyncService: Service {
 
     let manager: CertificateManager
     let reloader: ConfigurationReloader
+    /// Keeps an update with older settings from finishing last.
+    private let queue: AsyncSerialQueue = AsyncSerialQueue()
+
+    init(manager: CertificateManager, reloader: ConfigurationReloader) {
+        (self.manager, self.reloader) = (manager, reloader)
+    }
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while await Ticker.wait(every: Self.checkInterval) {
-                await self.manager.configure(self.reloader.acmeSettings)
-            }
+            while await Ticker.wait(every: Self.checkInterval) { await self.update() }
         }
         await self.manager.stop()
+    }
+
+    /// Returns once the listeners use the certificates that this node has for the active configuration.
+    func update() async {
+        _ = await self.queue.runUnlessQueueIsFull { await self.manager.configure(self.reloader.acmeSettings) }
     }
 }
 

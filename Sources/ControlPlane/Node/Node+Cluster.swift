@@ -96,7 +96,7 @@ extension Node {
                 overrideCleanup.recordReportedBackends(in: report, at: now)
             }
             hooks.connectCallbacks(to: dataPlane)
-            self.setClusterJoinHooks(&hooks, context, readiness, certificates)
+            self.setClusterJoinHooks(&hooks, context, readiness)
         }
         let cluster = try ClusterService(
             settings: self.clusterSettings(context, section),
@@ -119,19 +119,13 @@ extension Node {
     private static func setClusterJoinHooks(
         _ hooks: inout ClusterHooks,
         _ context: ClusterContext,
-        _ readiness: NodeReadiness,
-        _ certificates: CertificateManager
+        _ readiness: NodeReadiness
     ) {
         hooks.onJoined = {
             readiness.markClusterJoined()
             context.membershipMarker.create()
-            certificates.didJoinCluster()
         }
-        hooks.onNoPeersFound = {
-            readiness.markClusterUnreachable()
-            context.membershipMarker.create()
-            certificates.didJoinCluster()
-        }
+        hooks.onNoPeersFound = { context.membershipMarker.create() }
         hooks.onRenamed = { readiness.recordNodeNameAfterConflict($0) }
     }
 

@@ -24,7 +24,7 @@ package final class Node: Sendable {
     private let hostCoordinator: SameHostInstanceCoordinator
     private let reloader: ConfigurationReloader
     private let statisticsSampler: StatisticsSampler
-    private let certificateManager: CertificateManager
+    private let certificates: CertificateSyncService
     private let clusterServices: [any Service]
     /// The cluster service, which is a cluster of one if the configuration has no `cluster` section.
     private let cluster: ClusterService
@@ -96,20 +96,20 @@ package final class Node: Sendable {
         ) { try operators.prepareTokenReload(beforeActivation: cluster?.prepareKeyReload()) }
         self.containerService = ContainerLabelSyncService(source: containers, reloader: self.reloader)
         self.ingressService = KubernetesSyncService(part, reload: self.reloader, discovery: discovery, cluster: cluster)
-        let check = shared.map {
-            RolloutValidator(loadConfiguration: $0.loadConfiguration, inheritedSockets: inherited, nameResolver: lookup)
-        }
+        self.certificates = CertificateSyncService(manager: certificates, reloader: self.reloader)
         let parts = NodeComponents(
             rolloutLoader: shared,
-            rolloutValidator: check,
+            rolloutValidator: shared?.makeValidator(inheritedSockets: inherited, nameResolver: lookup),
             proxy: proxy,
             reloader: self.reloader,
             readiness: readiness,
-            purges: PurgeService(proxy, part)
+            purges: PurgeService(proxy, part),
+            cluster: self.cluster,
+            certificates: self.certificates
         )
         self.auxiliaryClusterServices = AuxiliaryClusterServices(part, parts, lists: lists)
         let host = SameHostInstanceCoordinator(part, proxy: proxy, readiness: readiness, sockets: inherited)
-        (self.hostCoordinator, self.certificateManager, self.backendOverrideCleanup) = (host, certificates, cleanup)
+        (self.hostCoordinator, self.backendOverrideCleanup) = (host, cleanup)
         let own =
             Self.makeAdminHandlers(part, parts, discovery, observer, certificates, host, clusterService: self.cluster)
         let routes = self.auxiliaryClusterServices.extendAdminHandlers(host.extendAdminHandlers(own))
@@ -167,7 +167,7 @@ package final class Node: Sendable {
             await self.shutDown()
             throw error
         }
-        await self.certificateManager.loadStoredCertificates(self.reloader.acmeSettings)
+        await self.certificates.manager.loadStoredCertificates(self.reloader.acmeSettings)
         await self.auxiliaryClusterServices.restorePersistedState()
         if self.clusterServices.isEmpty { await self.cluster.startStandalone() }
         let forceQuit: ForceQuitHandler = ForceQuitHandler()
@@ -200,8 +200,7 @@ package final class Node: Sendable {
                     nodeName: self.name,
                     logger: self.logger
                 ),
-                CertificateSyncService(manager: self.certificateManager, reloader: self.reloader),
-                self.containerService,
+                self.certificates, self.containerService,
             ]
         var groupLogger = self.logger
         groupLogger.logLevel = max(groupLogger.logLevel, .error)

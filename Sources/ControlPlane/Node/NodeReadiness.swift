@@ -24,14 +24,12 @@ final class NodeReadiness: Sendable {
         var configurationDetail: String {
             self.lastReload == .applied ? "applied" : "the last reload \(self.lastReload.summary); see the node's log"
         }
-        /// Whether this node has pulled the cluster state from another member.
+        /// Whether this node has exchanged member lists with another member.
         var isJoined = false
-        /// Whether the cluster's state cannot be pulled because no member responds.
-        var isClusterUnreachable = false
+        /// Whether the startup sync has ended, with the cluster's state or without.
+        var isSyncFinished: Bool = false
         /// The node's replacement name after a name conflict, if any.
         var nameAfterConflict: String?
-        /// Whether this node has synced certificates from the other members.
-        var areCertificatesSynced = false
         /// The domain names that have no certificate yet, or nil if ACME is not used.
         var domainsWithoutCertificate: [String]?
         /// The domain names whose last ACME order failed.
@@ -40,9 +38,9 @@ final class NodeReadiness: Sendable {
         ///
         /// Nil if the host does not use rollouts.
         var rolloutCheck: ReadinessReport.Check?
-        /// Describes the bans, OIDC sessions or blocklists that are still loading, if any.
+        /// Describes the shared state that is still loading, if any.
         ///
-        /// Nil once the node has loaded them for its first configuration.
+        /// Nil once the node has loaded it for its first configuration.
         var pendingSharedState: (@Sendable () -> String?)?
         /// When the listeners were bound; nil before.
         var listenersBoundAt: ContinuousClock.Instant?
@@ -50,11 +48,7 @@ final class NodeReadiness: Sendable {
     }
 
     private let proxy: ProxyServer
-    /// How long startup waits for the cluster's state before serving with the backend overrides saved on disk.
-    ///
-    /// Nil on a standalone node.
-    private let joinTimeout: Duration?
-    private let hasClusterSeeds: Bool
+    private let isClustered: Bool
     private let unloadedBackendLists: @Sendable () -> [String]?
     private let ingressController: IngressController?
     private let state = NIOLockedValueBox(State())
@@ -69,8 +63,7 @@ final class NodeReadiness: Sendable {
     {
         self.ingressController = context.ingressController
         self.proxy = proxy
-        self.joinTimeout = context.configuration.cluster?.joinTimeout
-        self.hasClusterSeeds = context.configuration.cluster?.seedAddresses.isEmpty == false
+        self.isClustered = context.configuration.cluster != nil
         self.unloadedBackendLists = unloadedBackendLists
     }
 
@@ -79,19 +72,14 @@ final class NodeReadiness: Sendable {
         self.state.withLockedValue { $0.isJoined = true }
     }
 
-    /// Records that no member responds, so the node stops waiting for the cluster's state.
-    func markClusterUnreachable() {
-        self.state.withLockedValue { $0.isClusterUnreachable = true }
+    /// Records that the startup sync has ended, with the cluster's state or without.
+    func markSyncFinished() {
+        self.state.withLockedValue { $0.isSyncFinished = true }
     }
 
     /// Records the name that this node took after a name conflict.
     func recordNodeNameAfterConflict(_ name: String) {
         self.state.withLockedValue { $0.nameAfterConflict = name }
-    }
-
-    /// Records that certificates have been synced from the other members.
-    func markCertificatesSynchronized() {
-        self.state.withLockedValue { $0.areCertificatesSynced = true }
     }
 
     /// Records the names without a certificate (nil if ACME is not used) and those whose last order failed.
@@ -110,13 +98,10 @@ final class NodeReadiness: Sendable {
         }
     }
 
-    /// Delays startup for as long as the closure reports bans, OIDC sessions or blocklists that are still loading.
+    /// Delays startup for as long as the closure reports shared state that is still loading.
     func delayStartupForSharedState(_ describePendingState: @escaping @Sendable () -> String?) {
         self.state.withLockedValue { $0.pendingSharedState = describePendingState }
     }
-
-    /// Whether the node has joined its cluster or has stopped waiting for it.
-    var isJoinFinished: Bool { self.isDoneWaitingForCluster(self.state.withLockedValue { $0 }) }
 
     private func sharedStateCheck(_ state: State) -> ReadinessReport.Check {
         if let pending = state.pendingSharedState?() { return .init(ok: false, detail: "loading \(pending)") }
@@ -217,10 +202,10 @@ final class NodeReadiness: Sendable {
         checks["kubernetes"] = self.ingressController.map(\.readiness).map { .init(ok: $0.isReady, detail: $0.detail) }
         checks["shared_state"] = self.sharedStateCheck(state)
         checks["rollout"] = state.rolloutCheck
-        if self.joinTimeout != nil {
+        if self.isClustered {
             // A node that loses the cluster later stays ready, and so does one that never finds it.
             checks["cluster"] = .init(
-                ok: self.isDoneWaitingForCluster(state),
+                ok: state.isJoined || state.isSyncFinished,
                 detail: state.isJoined ? "joined" : "no member has sent the cluster's state yet"
             )
             checks["name"] = .init(
@@ -236,7 +221,8 @@ final class NodeReadiness: Sendable {
                 state.domainsWithFailedOrder.isEmpty
                 ? "" : "; the last order failed: \(Self.truncatedList(state.domainsWithFailedOrder))"
             let detail = (pending.isEmpty ? "all issued" : "pending: \(Self.truncatedList(pending))") + failing
-            checks["certificates"] = .init(ok: self.hasSyncedCertificates(state), detail: detail)
+            // A certificate that no member has does not block readiness.
+            checks["certificates"] = .init(ok: state.isSyncFinished, detail: detail)
         }
         return ReadinessReport(checks: checks)
     }
@@ -245,20 +231,6 @@ final class NodeReadiness: Sendable {
     var startupWarnings: [String] {
         let state = self.state.withLockedValue { $0 }
         var warnings: [String] = []
-        // Warn only if the join timed out. If it ended earlier because no member responded, the cluster service has already logged that.
-        if self.hasClusterSeeds, !state.isJoined,
-            Self.hasElapsed(self.joinTimeout ?? .zero, since: state.listenersBoundAt)
-        {
-            warnings.append(
-                "no member sent the cluster's state within cluster.join_timeout, so overrides may be outdated: "
-                    + "check that the members run and that the cluster port is open for TCP"
-            )
-        }
-        if self.hasClusterSeeds, state.isJoined, state.domainsWithoutCertificate?.isEmpty == false,
-            !state.areCertificatesSynced
-        {
-            warnings.append("no certificates received from members within cluster.join_timeout: see apus certificates")
-        }
         guard Self.hasElapsed(Self.startupTimeout, since: state.listenersBoundAt) else { return warnings }
         let unchecked = self.proxy.pendingFirstHealthCheckCount
         if unchecked > 0 {
@@ -274,21 +246,6 @@ final class NodeReadiness: Sendable {
         names.prefix(5).joined(separator: ", ") + (names.count > 5 ? " and \(names.count - 5) more" : "")
     }
 
-    /// Whether certificates have been synced from other members.
-    ///
-    /// A certificate that no member has does not block readiness.
-    private func hasSyncedCertificates(_ state: State) -> Bool {
-        state.domainsWithoutCertificate == nil || state.areCertificatesSynced
-            || Self.hasElapsed(self.joinTimeout ?? .zero, since: state.listenersBoundAt)
-    }
-
-    /// Whether the node has received the cluster's state, including backend overrides, or has stopped waiting for it.
-    private func isDoneWaitingForCluster(_ state: State) -> Bool {
-        guard let joinTimeout = self.joinTimeout else { return true }
-        return state.isJoined || state.isClusterUnreachable
-            || Self.hasElapsed(joinTimeout, since: state.listenersBoundAt)
-    }
-
     private static func hasElapsed(_ duration: Duration, since start: ContinuousClock.Instant?) -> Bool {
         start.map { .now - $0 > duration } ?? false
     }
@@ -299,17 +256,24 @@ final class NodeReadiness: Sendable {
     /// instances on the same socket.
     func waitUntilServing() async throws {
         while true {
+            // Read first, so that the pools below are those of the synced configuration.
             let state = self.state.withLockedValue { $0 }
             let canServe = self.proxy.areAllPoolsReady && self.unloadedBackendLists()?.isEmpty != false
             let hasResults = canServe || Self.hasElapsed(Self.startupTimeout, since: state.listenersBoundAt)
-            if hasResults, self.isDoneWaitingForCluster(state), self.hasSyncedCertificates(state),
-                self.sharedStateCheck(state).ok
-            {
-                return
-            }
+            if self.sharedStateCheck(state).ok, state.isSyncFinished, hasResults { return }
             try await Task.sleep(for: .milliseconds(5))
         }
     }
+
+    /// Waits until the data plane has started, so that it can be reloaded, or until shutdown begins.
+    func waitUntilListenersBound() async {
+        while self.state.withLockedValue({ !$0.isDraining && $0.listenersBoundAt == nil }) {
+            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return }
+        }
+    }
+
+    /// Whether systemd has been notified of startup.
+    var isStartupNotified: Bool { self.state.withLockedValue { $0.isStartupNotified } }
 
     /// Waits until the listeners are open and the first health results are in, or their deadline has passed.
     func waitUntilStarted() async throws {

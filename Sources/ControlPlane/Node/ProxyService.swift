@@ -108,7 +108,7 @@ struct ProxyService: Service {
         await self.reloader.applyBackendChanges()
         // Backend lists that have just loaded may contain backends that are not yet health-checked.
         guard (try? await self.readiness.waitUntilServing()) != nil else { return }
-        try await self.proxy.beginAccepting()
+        try await self.reloader.beginAccepting()
         self.readiness.markListenersOpen()
         guard (try? await self.readiness.waitUntilStarted()) != nil else { return }
         for warning in self.readiness.startupWarnings { self.logger.warning("\(warning)") }

@@ -45,6 +45,7 @@ package final class ProxyServer: Sendable {
     let reportBarrier: ReportBarrier = ReportBarrier()
 
     package var bans: BanTable { self.listenerResources.bans }
+    package var rateLimitBuckets: TokenBucketTable { self.listenerResources.tokenBuckets }
     package var oidcSessions: OIDCSessionRegistry { self.listenerResources.oidcSessions }
     package var issuedCertificates: IssuedCertificates { self.listenerResources.issuedCertificates }
 

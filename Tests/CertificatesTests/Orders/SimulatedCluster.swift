@@ -20,9 +20,12 @@ struct SimulatedCluster {
         var published = CertificateIssuanceStateMachine.ServedCertificateState()
         /// Assignments under way, by job.
         var work: [ACMEJob: CertificateIssuanceStateMachine.JobAssignment] = [:]
+        /// The members whose records the startup sync is waiting for.
+        var sources: Set<String> = []
     }
 
     private enum Action {
+        case startupSync
         case event(CertificateIssuanceStateMachine.Event)
         case pullRequest([UInt8], from: Int)
         case step(CertificateIssuanceStateMachine.JobAssignment, stage: Int)
@@ -107,7 +110,7 @@ struct SimulatedCluster {
         )
         let wait = delay(100...1_500)
         announceMembers(after: wait)
-        send(.event(.joined), to: node, after: wait)
+        send(.startupSync, to: node, after: wait)
     }
 
     /// Kills a node.
@@ -167,6 +170,11 @@ struct SimulatedCluster {
     private mutating func act(_ action: Action, at node: Int) {
         switch action {
         case .event(let event): deliver(node, event)
+        case .startupSync:
+            let sources = nodes[node].machine.otherMembers
+            nodes[node].sources = Set(sources)
+            for member in sources { deliver(node, .copyRequested(from: member)) }
+            if sources.isEmpty { deliver(node, .synced) }
         case .pullRequest(let pullRequest, let requester):
             let (response, effects) = nodes[node].machine.respondToPull(
                 moment(node),
@@ -209,7 +217,10 @@ struct SimulatedCluster {
             case .publish(let published): nodes[node].published = published
             case .fetchRenewalInfo(let job, _):
                 send(.event(.renewalInfoReceived(job, nil, again: .seconds(21_600))), to: node, after: .seconds(1))
-            case .synchronized, .clockSkew: break
+            case .copied(let member, _):
+                guard nodes[node].sources.remove(member) != nil, nodes[node].sources.isEmpty else { continue }
+                send(.event(.synced), to: node, after: .zero)
+            case .clockSkew: break
             }
         }
     }

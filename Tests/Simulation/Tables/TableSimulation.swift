@@ -91,7 +91,9 @@ final class TableSimulation {
         discarded += uncommitted.removeValue(forKey: host.name) ?? []
         host.start()
         try check(host, holds: acknowledged[host.name] ?? [])
-        guard await host.process?.replica.tryInitialSync() == true else { return }
+        defer { host.process?.replica.finishStartup() }
+        let source = network.peers(of: host).prefix(1).map(\.name)
+        guard await host.process?.replica.copy(from: source) == true else { return }
         let known = network.peers(of: host).map { acknowledged[$0.name] ?? [] }
         let knownToAll = (known.first ?? []).filter { record in known.allSatisfy { $0.contains(record) } }
         try check(host, holds: knownToAll, "a ready node lacks the cluster's entry")

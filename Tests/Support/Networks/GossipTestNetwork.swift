@@ -214,7 +214,8 @@ package struct GossipTestNetwork {
             case .joined: nodes[index].isJoined = true
             case .log(let note): nodes[index].notes.append(note)
             case .surveyCompleted(let findings): nodes[index].findings.append(findings)
-            case .nameConflict, .staleEpoch, .noPeersFound, .resolved, .certificateDigest, .certificates: break
+            case .nameConflict, .staleEpoch, .noPeersFound, .resolved, .certificateDigest, .certificates, .stateCopied:
+                break
             }
             switch effect {
             case .nameConflict, .staleEpoch, .memberGone, .joined: nodes[index].effects.append(effect)

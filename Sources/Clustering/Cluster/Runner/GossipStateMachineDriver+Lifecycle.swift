@@ -111,6 +111,8 @@ extension GossipStateMachineDriver {
         self.localIdentity = local
         self.tcpClient.cancelAll()
         self.peerQueryClient.failAll()
+        self.pendingStateCopies.cancelAll()
+        self.certificateTransfer.cancelAll()
         self.dropPendingEvents()
         for member in self.view?.liveMembers ?? [] where member.identity.name != self.localIdentity.name {
             self.handleMemberGone(member.identity)
@@ -194,6 +196,7 @@ extension GossipStateMachineDriver {
         self.peerQueryClient.failAll()
         self.transport.close()
         self.pendingPeerLookups.cancelAll()
+        self.pendingStateCopies.cancelAll()
         self.certificateTransfer.cancelAll()
     }
 }

@@ -74,10 +74,16 @@ extension GossipStateMachineDriver: GossipTransportDelegate {
         let didStart = self.transport.startExchange(payload, with: address, client: self.tcpClient) {
             [weak self] end, response in
             if case .noResponse = end { self?.exchangeClosedWithoutResponse(from: address) }
+            self?.recordSeedContact(end, at: address)
             self?.seedReporter.record(end, hasValidResponse: response != nil, at: address)
             self?.dispatch(.exchangeEnded(id: id, response: response?.payload, sender: response?.sender))
         }
         if !didStart { self.dispatch(failure) }
+    }
+
+    private func recordSeedContact(_ outcome: OutboundGossipHandler.Outcome, at address: PeerAddress) {
+        self.seedContacts.record(outcome, at: address)
+        self.seedContacts.retain(self.addressMonitor.seeds.resolvedAddresses)
     }
 
     func receivedResponse(from sender: MemberIdentity) {

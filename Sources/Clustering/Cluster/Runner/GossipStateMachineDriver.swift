@@ -38,6 +38,8 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
     let certificateTransfer: CertificateTransfer
     let pendingConnectivitySurveys: PendingGossipRequests<Survey, ConnectivitySurveyResult>
     let pendingPeerLookups: PendingGossipRequests<PeerServiceDiscoveryResult.Query, PeerServiceDiscoveryResult>
+    /// Whether each state transfer of the startup sync was complete, by member name.
+    let pendingStateCopies: PendingGossipRequests<String, Bool>
     private(set) lazy var timer = GossipTimer(eventLoop: self.eventLoop) { [weak self] in self?.dispatch(.timer) }
 
     var lifecycle = Lifecycle.idle
@@ -53,6 +55,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
 
     var view: ClusterView?
     var memberLoads = MemberLoadTable()
+    var seedContacts: SeedContacts = SeedContacts()
     var isJoined = false
     /// Whether any view has had a member on another host.
     var hasSeenOtherHost: Bool = false
@@ -121,6 +124,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
         self.seedReporter = SeedProblemReporter(self.addressMonitor, settings: settings, logger: logger)
         self.pendingConnectivitySurveys = PendingGossipRequests(timeout: .seconds(20), eventLoop: eventLoop)
         self.pendingPeerLookups = PendingGossipRequests(timeout: .seconds(5), eventLoop: eventLoop)
+        self.pendingStateCopies = PendingGossipRequests(timeout: .seconds(8), eventLoop: eventLoop)
         transport.delegate = self
         self.addressMonitor.delegate = self
     }
@@ -165,14 +169,17 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
         }
     }
 
-    /// Executes the gossip state machine's effects in order, but runs `joined` last so that its handlers see the
-    /// updated member list.
+    /// Executes the gossip state machine's effects in order, but reports a join or a copy last, so that its handlers see
+    /// the updated members and overrides.
     private func performInOrder(_ effects: [GossipEffect]) {
-        var isJoined = false
+        var last: [GossipEffect] = []
         for effect in effects {
-            if case .joined = effect { isJoined = true } else { self.perform(effect) }
+            switch effect {
+            case .joined, .stateCopied: last.append(effect)
+            default: self.perform(effect)
+            }
         }
-        if isJoined { self.handleJoined() }
+        for effect in last { self.perform(effect) }
     }
 
     private func perform(_ effect: GossipEffect) {
@@ -189,6 +196,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
             self.savedOverrides = overrides
             self.overridePersister.save(overrides) { self.log.logOverrideSaveFailure($0, now: .uptime) }
         case .joined: self.handleJoined()
+        case .stateCopied(let name, let isComplete): self.pendingStateCopies.complete(name, with: isComplete)
         case .noPeersFound: self.logNoPeersFound()
         case .nameConflict(let holder, let address): self.conflictingNode = (holder, address)
         case .staleEpoch(let holder): self.supersedingIdentity = holder

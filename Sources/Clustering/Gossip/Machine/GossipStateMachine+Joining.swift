@@ -40,6 +40,12 @@ extension GossipStateMachine {
             ? min(Self.loopbackSeedWaitTimeout, settings.peerDiscoveryTimeout) : settings.peerDiscoveryTimeout
     }
 
+    /// Whether a node that has found nobody would consider itself alone by now.
+    package func isDiscoveryOver(now: Duration) -> Bool {
+        let isConnecting: Bool = pendingTCPRequests.contains(.join) || pendingTCPRequests.contains(.reconnect)
+        return now - startedAt >= max(peerDiscoveryTimeout, isConnecting ? settings.tcpRequestTimeout : .zero)
+    }
+
     /// The deadline for reporting that no peers were found, or nil if no such report is needed.
     ///
     /// It applies even while a join attempt is pending, since an attempt to reach a host that is down only ends by

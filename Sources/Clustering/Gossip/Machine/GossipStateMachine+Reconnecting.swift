@@ -39,6 +39,20 @@ extension GossipStateMachine {
         if isJoined { connectToSeeds(attempt: timers.reconnectAttemptCount) }
     }
 
+    /// Contacts all seeds without a live member, because the members found so far may be starting too.
+    ///
+    /// A node that has not joined is still contacting them anyway.
+    mutating func searchSeeds() {
+        guard lifecycle == .running, isJoined else { return }
+        for address in seedsWithoutLiveMember() {
+            sendDiscoveryPing(to: address, target: .anyNode, suspectOrDeadRecord: nil)
+        }
+        // Connections to silent seeds must leave room for other requests.
+        guard pendingTCPRequests.count <= Self.maxConcurrentSeedConnections else { return }
+        timers.seedSearchCount &+= 1
+        connectToSeeds(attempt: timers.seedSearchCount)
+    }
+
     /// The maximum number of concurrent TCP connections to seeds that are not cluster members.
     private static let maxConcurrentSeedConnections = 3
 
@@ -58,7 +72,7 @@ extension GossipStateMachine {
     }
 
     /// The seeds' addresses at which no live member is known.
-    private func seedsWithoutLiveMember() -> [PeerAddress] {
+    package func seedsWithoutLiveMember() -> [PeerAddress] {
         seeds.remoteAddresses.filter { address in
             !memberTable.liveMemberSlots.contains { memberTable.entries[$0].hasAddress(address) }
         }

@@ -11,6 +11,8 @@ struct GossipTimers: Sendable {
     var nextReconnectAt = Duration.zero
     /// The number of reconnect attempts to dead members and seeds so far.
     var reconnectAttemptCount = 0
+    /// The number of times that ``GossipEvent/searchSeeds`` has opened connections.
+    var seedSearchCount: Int = 0
     /// When the next seeds are contacted.
     ///
     /// Nil while awaiting the last responses, and after joining.

@@ -131,6 +131,16 @@ extension GossipStateMachine {
         _ = sendTCPRequest(.sync, to: memberTable.entries[slot].address, request: request)
     }
 
+    /// Exchanges the full cluster state with the named member, and reports the result.
+    mutating func copyState(fromMember name: String) {
+        if lifecycle == .running, let slot = memberTable.slot(ofMemberNamed: name), slot > 0 {
+            let version: UInt8 = supportedProtocolVersion(ofMemberAt: slot)
+            let request: [UInt8] = encodeState(.stateRequest, sections: .all, for: version)
+            if sendTCPRequest(.copy(name), to: memberTable.entries[slot].address, request: request) != nil { return }
+        }
+        pendingEffects.append(.stateCopied(from: name, isComplete: false))
+    }
+
     /// Returns the response to a TCP request, or nil if the request is invalid.
     mutating func respondToTCPRequest(
         _ request: [UInt8],
@@ -201,6 +211,13 @@ extension GossipStateMachine {
             {
                 synchronizeState(withMemberAt: slot)
             }
+        case .copy(let name):
+            // A member that has left responds without its overrides.
+            guard content.isResponse, sender.name == name, case .live = memberTable.status(of: sender) else {
+                return handleTCPFailure(pending)
+            }
+            markJoined()
+            pendingEffects.append(.stateCopied(from: name, isComplete: true))
         case .probe(let slot, let epoch):
             let entry = memberTable.entries[slot]
             let isAlive = entry.isLive && entry.identity == sender && entry.identity.epoch == epoch
@@ -221,6 +238,7 @@ extension GossipStateMachine {
     mutating func handleTCPFailure(_ pending: PendingTCPRequests.Request) {
         switch pending.purpose {
         case .join: endJoinRound()
+        case .copy(let name): pendingEffects.append(.stateCopied(from: name, isComplete: false))
         case .probe(let slot, _): finishTCPProbe(pending.id, memberSlot: slot, isAlive: false)
         case .sync:
             antiEntropy.transferFailed()

@@ -16,6 +16,8 @@ struct PendingTCPRequests: Sendable {
         case join
         /// Synchronizes the member table and backend overrides with another member.
         case sync
+        /// Fetches the named member's state for the node's startup sync.
+        case copy(String)
         /// Probes a member that does not respond over UDP.
         case probe(slot: Int, epoch: UInt64)
         /// Checks whether a dead member or a seed is back.

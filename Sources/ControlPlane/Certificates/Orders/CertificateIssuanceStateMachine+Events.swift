@@ -14,11 +14,8 @@ extension CertificateIssuanceStateMachine {
         case .members(let members, let own):
             self.localMemberName = own
             updateMembers(members)
-        case .joined:
-            guard !hasJoinedCluster else { return }
-            hasJoinedCluster = true
-            clusterJoinedAt = now
-            if otherMembers.isEmpty { markInitialSyncComplete() } else { pullFromAllMembers() }
+        case .copyRequested(let member): copyRecords(from: member)
+        case .synced: if !hasCompletedInitialSync { (hasCompletedInitialSync, clusterJoinedAt) = (true, now) }
         case .announced(let digest, let member): compareDigest(digest, of: member)
         case .pulled(let records, let member): receive(records, from: member)
         case .timer: break

@@ -5,10 +5,9 @@ extension CertificateIssuanceStateMachine {
         otherMembers = members.filter { $0 != localMemberName }.sorted()
         claimRankByJob = [:]
         for member in known.subtracting(otherMembers) {
-            membersWithPullInProgress.remove(member)
             membersToPullAgain.remove(member)
+            receive(nil, from: member)
         }
-        if hasJoinedCluster, membersWithPullInProgress.isEmpty { markInitialSyncComplete() }
         let new = otherMembers.filter { !known.contains($0) }
         guard !new.isEmpty else { return }
         // After a partition each side may have records that the other one lacks.
@@ -16,8 +15,9 @@ extension CertificateIssuanceStateMachine {
         if isSharedWithCluster, !store.records.isEmpty { needsDigestBroadcast = true }
     }
 
-    mutating func pullFromAllMembers() {
-        for member in otherMembers { pullRecords(from: member) }
+    mutating func copyRecords(from member: String) {
+        guard otherMembers.contains(member) else { return effects.append(.copied(from: member, isComplete: false)) }
+        pullRecords(from: member)
     }
 
     /// Compares another member's record digest with the local one, and pulls if they differ.
@@ -57,17 +57,9 @@ extension CertificateIssuanceStateMachine {
             // Responses are size-limited, so the member may have more certificate records. Requesting them also
             // acknowledges the records just received.
             pullRecords(from: member)
-        } else if hasJoinedCluster, membersWithPullInProgress.isEmpty || records != nil {
-            // One member's pull response completes the initial sync, since all members replicate the same records.
-            markInitialSyncComplete()
+        } else {
+            effects.append(.copied(from: member, isComplete: records != nil))
         }
-    }
-
-    mutating func markInitialSyncComplete() {
-        guard !hasCompletedInitialSync else { return }
-        hasCompletedInitialSync = true
-        needsScheduling = true
-        effects.append(.synchronized)
     }
 
     /// Whether all other members have acknowledged this node's claim on a certificate order, so that none can claim it

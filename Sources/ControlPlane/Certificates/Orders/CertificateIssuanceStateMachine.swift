@@ -35,8 +35,10 @@ struct CertificateIssuanceStateMachine: Sendable {
         case configured(DesiredState?)
         /// Updates the list of other live members that share certificates; `own` is this node's name in the cluster.
         case members([String], own: String)
-        /// The node has joined the cluster or found no other member.
-        case joined
+        /// The startup sync needs this member's records; ends with ``Effect/copied(from:isComplete:)``.
+        case copyRequested(from: String)
+        /// The startup sync is over, so this node may order certificates.
+        case synced
         /// Another member announced the hash of its certificate records.
         case announced(UInt64, by: String)
         /// The certificate records fetched from another member, or nil if the member did not respond.
@@ -112,8 +114,8 @@ struct CertificateIssuanceStateMachine: Sendable {
         case fetchRenewalInfo(ACMEJob, IssuedCertificate)
         /// Install these certificates and challenge responses.
         case publish(ServedCertificateState)
-        /// This node has finished its initial sync of the cluster's certificate records.
-        case synchronized
+        /// This node has all records of a member, or has failed to fetch them.
+        case copied(from: String, isComplete: Bool)
         /// The ACME server's clock differs from the local one by this many seconds.
         case clockSkew(Int)
     }
@@ -184,7 +186,6 @@ struct CertificateIssuanceStateMachine: Sendable {
     var otherMembers: [String] = []
     /// For each certificate job, the cached number of members that get a chance to claim it before this node.
     var claimRankByJob: [ACMEJob: Int] = [:]
-    var hasJoinedCluster = false
     var clusterJoinedAt = Duration.zero
     var hasCompletedInitialSync = false
     var membersWithPullInProgress: Set<String> = []

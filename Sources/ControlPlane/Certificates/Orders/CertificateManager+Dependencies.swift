@@ -8,8 +8,6 @@ package protocol CertificateSyncTransport: Sendable {
 
 /// Receives the certificate status that affects a node's readiness.
 package protocol CertificateReadinessObserver: Sendable {
-    /// Called once the node has fetched the cluster's certificates.
-    func markCertificatesSynchronized()
     /// Reports the names without a certificate (nil if ACME is unused) and the names whose last order failed.
     func recordPendingCertificates(domains: [String]?, failedDomains: [String])
 }

@@ -13,6 +13,8 @@ package final class CertificateManager: @unchecked Sendable {
     /// Reloads listeners' certificates, which may come from files too.
     private static let listenerQueue: BlockingQueue = BlockingQueue(maxThreads: 4)
 
+    /// The beginning of the state file's name.
+    package static let stateFilePrefix: String = "certificates"
     /// The delay before retrying a failed write to disk.
     private static let writeRetryDelay = TimeAmount.seconds(10)
 
@@ -48,6 +50,8 @@ package final class CertificateManager: @unchecked Sendable {
     private var listenerUpdateWaiters: [EventLoopPromise<Void>] = []
     /// Orders waiting for their challenge responses to reach all members.
     var challengeReplicationWaiters: [ACMEJob: EventLoopPromise<Void>] = [:]
+    /// Callers waiting for a member's records, by member name.
+    private var copyWaiters: [String: EventLoopPromise<Bool>] = [:]
     var orderTasks: [ACMEJob: Task<Void, Never>] = [:]
 
     /// Creates a certificate manager without starting it.
@@ -94,8 +98,20 @@ package final class CertificateManager: @unchecked Sendable {
         self.eventLoop.execute { self.handleEvent(event) }
     }
 
-    /// Called once the node has joined the cluster or found no other member.
-    package func didJoinCluster() { self.submitEvent(.joined) }
+    /// Fetches a member's certificates and orders, and returns whether they all arrived.
+    package func copy(from member: String) async -> Bool {
+        let result: EventLoopFuture<Bool> = self.eventLoop.flatSubmit {
+            guard !self.isStopped else { return self.eventLoop.makeSucceededFuture(false) }
+            let promise: EventLoopPromise<Bool> = self.copyWaiters[member] ?? self.eventLoop.makePromise()
+            self.copyWaiters[member] = promise
+            self.handleEvent(.copyRequested(from: member))
+            return promise.futureResult
+        }
+        return (try? await result.get()) ?? false
+    }
+
+    /// Allows orders, which would duplicate the cluster's certificates before the startup sync is over.
+    package func finishStartup() { self.submitEvent(.synced) }
 
     /// Sets the other live cluster members that share certificates; `localName` is this node's name in the cluster.
     package func membersChanged(_ members: [String], localName: String) {
@@ -156,11 +172,11 @@ package final class CertificateManager: @unchecked Sendable {
             self.handleEvent(.restored(found.contents.records))
         }
         await self.configure(acmeSettings)
-        if !self.isSharedWithCluster { self.didJoinCluster() }
-        try? await self.eventLoop.flatSubmit { self.whenCertificatesPublished() }.get()
     }
 
     /// Applies the active ACME settings and the domain names for which listeners need certificates.
+    ///
+    /// Returns once the listeners use the certificates that this node has.
     package func configure(_ acmeSettings: ACMESettings?) async {
         await self.updateListeners()
         let names = Set(self.listeners().flatMap(\.tls.namesNeedingACME)).sorted()
@@ -173,7 +189,7 @@ package final class CertificateManager: @unchecked Sendable {
         if let errorMessage = acmeServer?.errorMessage, errorMessage != present?.errorMessage {
             self.logger.error("cannot order certificates", metadata: ["reason": "\(errorMessage)"])
         }
-        try? await self.eventLoop.submit { [acmeServer] in
+        try? await self.eventLoop.flatSubmit { [acmeServer] () -> EventLoopFuture<Void> in
             self.acmeServer = acmeServer
             // Restart running orders so that they use the new settings.
             if acmeServer?.settings.fingerprint != present?.settings.fingerprint {
@@ -193,6 +209,7 @@ package final class CertificateManager: @unchecked Sendable {
                 domains: self.stateMachine.domainsWithoutCertificate,
                 failedDomains: self.stateMachine.domainsWithFailedOrder
             )
+            return self.whenCertificatesPublished()
         }.get()
     }
 
@@ -209,6 +226,7 @@ package final class CertificateManager: @unchecked Sendable {
             for task in self.orderTasks.values { task.cancel() }
             for promise in self.challengeReplicationWaiters.values { promise.succeed() }
             self.challengeReplicationWaiters = [:]
+            for promise in exchange(&self.copyWaiters, with: [:]).values { promise.succeed(false) }
             return self.whenCertificatesPublished()
         }.get()
     }
@@ -227,7 +245,7 @@ package final class CertificateManager: @unchecked Sendable {
             case .replicated(let job): agreed.append(job)
             case .fetchRenewalInfo(let job, let certificate): self.fetchRenewalInfo(about: certificate, job)
             case .publish(let published): self.publish(published)
-            case .synchronized: self.readinessObserver.markCertificatesSynchronized()
+            case .copied(let member, let isComplete): self.copyWaiters.removeValue(forKey: member)?.succeed(isComplete)
             case .clockSkew(let seconds):
                 self.logger.warning(
                     "clock skew detected; using the ACME server's time for certificates",

@@ -14,7 +14,7 @@ struct CertificateStateFile: Sendable {
         var isWriteProtected = false
     }
 
-    private static let kind: String = "certificates"
+    private static let kind: String = CertificateManager.stateFilePrefix
     private static let fileNameSuffix = ".txt"
     /// The maximum number of other nodes' files that are read.
     private static let maxOtherNodeFiles = 100

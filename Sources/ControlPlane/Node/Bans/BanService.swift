@@ -39,8 +39,8 @@ final class BanService: Service {
             banTable, configuration, part.rpc, part.logger
         )
         self.replicators = (
-            SharedTableReplicator(banTable.clientBans, name: "bans", part),
-            SharedTableReplicator(banTable.networkBans, name: "banned-networks", part)
+            SharedTableReplicator(banTable.clientBans, kind: .bans, part),
+            SharedTableReplicator(banTable.networkBans, kind: .bannedNetworks, part)
         )
         self.replicators.clients.setLookupHandler(banTable.respondToPeerLookup)
         self.replicators.networks.setLookupHandler(banTable.respondToPeerLookup)
@@ -65,6 +65,11 @@ final class BanService: Service {
     func loadSavedBansAndBlocklists() async {
         await self.replicators.clients.restore()
         await self.replicators.networks.restore()
+        await self.loadBlocklistFiles()
+    }
+
+    /// Loads the configuration's file-based lists that are not loaded yet.
+    func loadBlocklistFiles() async {
         for case .file(let path) in self.configuredBlocklists { await self.blocklistRefresher.refresh(.file(path)) }
     }
 

@@ -58,7 +58,7 @@ final class BlocklistSnapshotStore: Sendable {
     }
 
     private func file(id: String) -> StateFile {
-        let path: String = StateFile.path("blocklist-\(id)", node: self.nodeName, suffix: ".bin", in: self.directory)
+        let path: String = SharedStateKind.blocklists.path(id: id, node: self.nodeName, in: self.directory)
         return StateFile(path: path, maxSize: 4 * IPBlocklistSource.maxListBytes, ifUnreadable: .moveAside)
     }
 

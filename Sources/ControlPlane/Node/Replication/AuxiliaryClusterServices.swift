@@ -1,3 +1,4 @@
+import Cluster
 import Control
 import Proxy
 import Rollouts
@@ -36,12 +37,19 @@ struct AuxiliaryClusterServices: Sendable {
         self.oidcSessions = OIDCSessionService(proxy.oidcSessions, part)
         self.singleActive = SingleActiveService(part, parts)
         self.stickyKeys = StickyKeyService(proxy.stickyKeys, part)
-        self.startupSyncBarrier = StartupStateSyncBarrier(
-            banService: self.banService,
-            sessions: [self.oidcSessions.replicator, self.stickyKeys.replicator],
-            readiness: parts.readiness,
-            part
+        let holders: StartupStateSyncBarrier.Holders = .init(
+            cluster: parts.cluster,
+            certificates: parts.certificates,
+            bans: self.banService,
+            tables: [
+                .bans: self.banService.replicators.clients, .bannedNetworks: self.banService.replicators.networks,
+                .sessions: self.oidcSessions.replicator, .stickyKeys: self.stickyKeys.replicator,
+                .activeBackends: self.singleActive.replicator,
+            ],
+            rateLimits: RateLimitCopier(proxy.rateLimitBuckets, rpc: part.rpc),
+            rollouts: self.rolloutService
         )
+        self.startupSyncBarrier = StartupStateSyncBarrier(holders, readiness: parts.readiness, part)
     }
 
     /// Loads persisted state before the node accepts requests.
@@ -99,4 +107,6 @@ struct NodeComponents: Sendable {
     let reloader: ConfigurationReloader
     let readiness: NodeReadiness
     let purges: PurgeService
+    let cluster: ClusterService
+    let certificates: CertificateSyncService
 }

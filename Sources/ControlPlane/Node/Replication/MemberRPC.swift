@@ -46,13 +46,6 @@ final class MemberRPC: Sendable {
 
     // MARK: Members
 
-    /// Waits until the member list reflects the gossip event that is currently being handled.
-    ///
-    /// It does so by running an empty query on the gossip event loop.
-    func waitForMembershipUpdate() async {
-        _ = await self.state.withLockedValue { $0.cluster }?.queryPeers([], named: [])
-    }
-
     /// The name by which the members know this node.
     var localNodeName: String { self.localIdentity.name }
 

@@ -24,7 +24,7 @@ final class OIDCSessionService: Service, OIDCSessionClusterOperations {
 
     init(_ registry: OIDCSessionRegistry, _ part: Node.ClusterContext) {
         (self.registry, self.rpc) = (registry, part.rpc)
-        self.replicator = SharedTableReplicator(registry.sessionTable, name: "sessions", part)
+        self.replicator = SharedTableReplicator(registry.sessionTable, kind: .sessions, part)
         part.rpc.registerHandler(for: Self.rpcTopic) { (request: OIDCRefreshRequest) in
             registry.handleRefreshRequest(request).map { RefreshResponse(isAccepted: true, records: $0) }
                 ?? RefreshResponse()

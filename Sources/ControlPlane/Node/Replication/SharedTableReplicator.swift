@@ -54,23 +54,11 @@ final class SharedTableReplicator: Sendable {
     private let logger: Logger
     private let state = NIOLockedValueBox(State())
 
-    /// Creates a replicator.
-    ///
-    /// `name`, such as `bans`, names both the file and the RPC topics. Members below `minVersion` lack the table.
-    init(
-        _ table: SharedTable,
-        name: String,
-        minVersion: UInt8 = GossipProtocolVersion.firstWithQueryTopics,
-        _ context: Node.ClusterContext
-    ) {
-        self.environment = Environment(tableName: name, rpc: context.rpc, minVersion: minVersion)
+    /// Creates a replicator, whose RPC topics begin like the name of its file.
+    init(_ table: SharedTable, kind: SharedStateKind, _ context: Node.ClusterContext) {
+        self.environment = Environment(tableName: kind.prefixes[0], rpc: context.rpc, minVersion: kind.minVersion)
         self.logger = context.logger
-        self.path = StateFile.path(
-            name,
-            node: context.name,
-            suffix: ".bin",
-            in: context.configuration.node.stateDirectory
-        )
+        self.path = kind.path(node: context.name, in: context.configuration.node.stateDirectory)
         let store = SharedTablePersister(table, file: SharedTableStateFile(path: self.path))
         self.replica = TableReplica(store, environment: self.environment)
         context.rpc.registerHandler(for: self.environment.topic(.push), self.replica.handlePush)

@@ -38,7 +38,7 @@ final class SingleActiveService: Service {
         // Nodes without a cluster do not compete for the vote.
         self.voterID =
             context.configuration.cluster.map { HashMixer.hash("\($0.name) \(host)") } ?? .random(in: 0 ... .max)
-        self.replicator = SharedTableReplicator(self.table, name: "active", context)
+        self.replicator = SharedTableReplicator(self.table, kind: .activeBackends, context)
         context.rpc.registerHandler(for: Self.topic) { (report: ActiveReport) -> ActiveReport in
             self.withMachine { $0.respond(to: report, now: $1) }
         }

@@ -1,101 +1,140 @@
 import ApusConfiguration
+import Certificates
+import Cluster
 import Gossip
 import Logging
 import NIOConcurrencyHelpers
 import ServiceLifecycle
 import SharedTables
 
-/// Delays a node's startup, for a bounded time, until it has the cluster's shared tables and its blocklists.
+/// Keeps a starting node from accepting clients and ordering certificates until it has the cluster's state.
+///
+/// `cluster.join_timeout` bounds the wait, except that for blocklists.
 final class StartupStateSyncBarrier: Service {
-    /// How long a starting node waits for blocklists of which it has no copy.
-    private static let blocklistTimeout = Duration.seconds(5)
-    /// How long to wait for the remaining members' protocol versions when some members can already be queried.
-    private static let memberProtocolVersionTimeout = Duration.milliseconds(500)
-    private static let retryDelay = Duration.milliseconds(100)
+    /// The services that hold shared state.
+    struct Holders: Sendable {
+        let cluster: ClusterService
+        let certificates: CertificateSyncService
+        let bans: BanService
+        let tables: [SharedStateKind: SharedTableReplicator]
+        let rateLimits: RateLimitCopier
+        let rollouts: RolloutService
 
-    private struct State {
-        var isWaitingForTables: Bool
-        var listDeadline: ContinuousClock.Instant?
-        var hasListWaitExpired = false
+        /// See ``StartupSync/Copy``.
+        func copy(_ kind: SharedStateKind, from members: [String]) async -> Bool {
+            func fromEach(_ copy: (String) async -> Bool) async -> Bool {
+                for member in members where await !copy(member) { return false }
+                return true
+            }
+            switch kind {
+            case .overrides: return await fromEach { await self.cluster.copyState(fromMember: $0) }
+            case .certificates: return await fromEach { await self.certificates.manager.copy(from: $0) }
+            case .rateLimits: return await fromEach { await self.rateLimits.copy(from: $0) }
+            case .rollouts: return await self.rollouts.copyHistory(from: members)
+            case .bans, .bannedNetworks, .sessions, .stickyKeys, .activeBackends, .blocklists:
+                return await self.tables[kind]?.replica.copy(from: members) == true
+            }
+        }
     }
 
-    private let banService: BanService
-    private let replicas: [TableReplica]
+    /// How long a starting node waits for blocklists of which it has no copy.
+    private static let blocklistTimeout: Duration = .seconds(5)
+    private static let blocklistRetryDelay: Duration = .milliseconds(100)
+    /// How long a node that serves without a synced source keeps looking for one.
+    private static let searchTime: Duration = .seconds(60)
+
+    private enum Phase { case copying, applying, finished }
+
+    private struct State {
+        var phase: Phase = .copying
+        var listDeadline: ContinuousClock.Instant?
+        var hasListWaitExpired: Bool = false
+    }
+
+    private let holders: Holders
+    /// Nil on a standalone node.
+    private let sync: StartupSync?
+    private let settings: Configuration.Cluster?
     private let readiness: NodeReadiness
     private let rpc: MemberRPC
-    private let joinTimeout: Duration
     private let logger: Logger
-    private let state: NIOLockedValueBox<State>
+    private let state: NIOLockedValueBox<State> = NIOLockedValueBox(State())
     /// Signals the service's task to download the IP blocklists that startup is waiting for.
     private let blocklistLoadRequests = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
 
-    init(
-        banService: BanService,
-        sessions: [SharedTableReplicator],
-        readiness: NodeReadiness,
-        _ part: Node.ClusterContext
-    ) {
-        (self.banService, self.readiness, self.rpc, self.logger) = (banService, readiness, part.rpc, part.logger)
-        self.replicas = ([banService.replicators.clients, banService.replicators.networks] + sessions).map(\.replica)
-        self.joinTimeout = part.configuration.cluster?.joinTimeout ?? .zero
-        self.state = NIOLockedValueBox(State(isWaitingForTables: part.rpc.hasClusterKey))
-        readiness.delayStartupForSharedState { [weak self] in self?.pendingStateDescription() }
+    init(_ holders: Holders, readiness: NodeReadiness, _ context: Node.ClusterContext) {
+        (self.holders, self.readiness, self.rpc, self.logger) = (holders, readiness, context.rpc, context.logger)
+        self.settings = context.configuration.cluster
+        self.sync = context.configuration.cluster.map { _ in
+            StartupSync(cluster: holders.cluster, rpc: context.rpc, logger: context.logger) {
+                await holders.copy($0, from: $1)
+            }
+        }
+        readiness.delayStartupForSharedState { [weak self] in self?.missingState() }
     }
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
-                if self.rpc.hasClusterKey {
-                    group.addTask { try? await self.copyTablesFromMembers() }
-                    group.addTask { try? await self.enforceJoinTimeout() }
-                }
+                group.addTask { await self.sync?.run() }
+                group.addTask { try? await self.finishStartup() }
                 for await _ in self.blocklistLoadRequests.stream {
-                    for list in self.banService.loadingBlocklists {
-                        group.addTask { await self.banService.blocklistRefresher.refresh(list) }
+                    for list in self.holders.bans.loadingBlocklists {
+                        group.addTask { await self.holders.bans.blocklistRefresher.refresh(list) }
                     }
-                    try? await Task.sleep(for: Self.retryDelay)
+                    try? await Task.sleep(for: Self.blocklistRetryDelay)
                 }
             }
         }
     }
 
-    private func copyTablesFromMembers() async throws {
-        while !self.readiness.isJoinFinished { try await Task.sleep(for: .milliseconds(5)) }
-        await self.rpc.waitForMembershipUpdate()
-        // A member can be queried only once it has announced its protocol version.
-        let deadline = ContinuousClock.now + Self.memberProtocolVersionTimeout
-        while self.rpc.liveMembers.contains(where: { $0.protocolNumber == nil }),
-            self.rpc.membersWithEncryptedRPC.isEmpty || .now < deadline
-        {
-            try await Task.sleep(for: .milliseconds(10))
+    /// Waits for the copy, applies it, and lets the node serve.
+    private func finishStartup() async throws {
+        let deadline: ContinuousClock.Instant = .now + (self.settings?.joinTimeout ?? .zero)
+        func wait(while isPending: () -> Bool) async throws {
+            while isPending(), .now < deadline { try await Task.sleep(for: .milliseconds(5)) }
         }
-        var delay = Self.retryDelay
-        for replica in self.replicas {
-            while await !replica.tryInitialSync() {
-                try await Task.sleep(for: delay)
-                delay = min(delay * 2, .seconds(30))
-            }
-        }
-        self.state.withLockedValue { $0.isWaitingForTables = false }
+        try await wait { self.sync?.missingState != nil }
+        if let missing = self.sync?.missingState { self.warnOfTimeout(missing: missing) }
+        self.state.withLockedValue { $0.phase = .applying }
+        for table in self.holders.tables.values { table.replica.finishStartup() }
+        self.holders.rollouts.finishStartup()
+        try await wait { self.holders.rollouts.isCatchingUp }
+        await self.holders.certificates.update()
+        await self.holders.bans.loadBlocklistFiles()
+        self.holders.certificates.manager.finishStartup()
+        self.state.withLockedValue { $0.phase = .finished }
+        self.readiness.markSyncFinished()
+        guard let sync = self.sync else { return }
+        try await Task.sleep(for: Self.searchTime)
+        sync.giveUp()
     }
 
-    private func enforceJoinTimeout() async throws {
-        try await Task.sleep(for: self.joinTimeout)
-        let wasWaiting = self.state.withLockedValue { exchange(&$0.isWaitingForTables, with: false) }
-        // Skip the warning if no members were found, since the cluster service already logs that.
-        guard wasWaiting, !self.rpc.liveMembers.isEmpty else { return }
+    private func warnOfTimeout(missing: String) {
+        guard self.settings?.seedAddresses.isEmpty == false || !self.rpc.liveMembers.isEmpty else { return }
         self.logger.warning(
-            "cannot copy bans and sessions from members within join_timeout; using the stored ones"
+            "no member sent the cluster's state within cluster.join_timeout; using the stored state",
+            metadata: [
+                "missing": "\(missing)",
+                "remedy": "check that the members run and that the cluster port is open for TCP",
+            ]
         )
     }
 
-    /// Names the bans, sessions or blocklists that startup is still waiting for, if any.
-    private func pendingStateDescription() -> String? {
-        if self.state.withLockedValue({ $0.isWaitingForTables }) { return "bans and sessions" }
-        let names = self.banService.loadingBlocklists.map(\.name).joined(separator: ", ")
+    /// Names the state that startup is still waiting for, if any.
+    private func missingState() -> String? {
+        switch self.state.withLockedValue({ $0.phase }) {
+        case .copying: self.sync?.missingState ?? "the configuration"
+        case .applying: self.holders.rollouts.isCatchingUp ? "the cluster's revision" : "the configuration"
+        case .finished: self.missingBlocklists()
+        }
+    }
+
+    private func missingBlocklists() -> String? {
+        let names: String = self.holders.bans.loadingBlocklists.map(\.name).joined(separator: ", ")
         guard !names.isEmpty else { return nil }
-        let deadline = self.state.withLockedValue { state in
-            let deadline = state.listDeadline ?? .now + Self.blocklistTimeout
+        let deadline: ContinuousClock.Instant = self.state.withLockedValue { state in
+            let deadline: ContinuousClock.Instant = state.listDeadline ?? .now + Self.blocklistTimeout
             state.listDeadline = deadline
             return deadline
         }

@@ -1,4 +1,3 @@
-import Gossip
 import Proxy
 import ServiceLifecycle
 import SharedTables
@@ -8,8 +7,7 @@ struct StickyKeyService: Service {
     let replicator: SharedTableReplicator
 
     init(_ store: StickyKeyStore, _ context: Node.ClusterContext) {
-        let version: UInt8 = GossipProtocolVersion.firstWithStickyTables
-        self.replicator = SharedTableReplicator(store.table, name: "sticky", minVersion: version, context)
+        self.replicator = SharedTableReplicator(store.table, kind: .stickyKeys, context)
     }
 
     func run() async throws {

@@ -40,6 +40,8 @@ final class RolloutAgent: Sendable {
         NIOLockedValueBox<
             (status: RolloutNodeStatus, counts: [CanaryHealthMetrics], syncedAt: ContinuousClock.Instant?)
         >
+    /// Whether the node has tried to apply the revision that the startup sync found.
+    private let hasCaughtUp: NIOLockedValueBox<Bool> = NIOLockedValueBox(false)
     private let savedHistory: NIOLockedValueBox<RolloutHistory>
     private let banService: BanService
     private let wakeups = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
@@ -82,7 +84,10 @@ final class RolloutAgent: Sendable {
 
     func wake() { self.wakeups.continuation.yield() }
 
-    func waitUntilJoined() async { await self.components.readiness.waitForStartupOrShutdown() }
+    var isHistorySynced: Bool { self.state.withLockedValue { $0.syncedAt != nil } }
+
+    /// Whether the node has yet to apply, or fail to apply, the revision that the startup sync found.
+    var isCatchingUp: Bool { self.participatesInRollouts && !self.hasCaughtUp.withLockedValue { $0 } }
 
     /// Records that the startup sync of the rollout history is over, because it succeeded or no cluster member responded.
     func markHistorySynced() {
@@ -166,7 +171,8 @@ final class RolloutAgent: Sendable {
     private func reconcile(_ currentState: @escaping @Sendable () -> RolloutStateMachine, _ taskState: inout TaskState)
         async
     {
-        let (known, present) = (currentState(), self.state.withLockedValue { $0 })
+        // In this order, so that a node that counts as synced acts on the synced history.
+        let (present, known) = (self.state.withLockedValue { $0 }, currentState())
         await self.save(known.history, &taskState)
         if present.status.servedRevision == known.history.stableRevision {
             self.banService.commitProvisionalBans()
@@ -174,7 +180,7 @@ final class RolloutAgent: Sendable {
         let isBackingOff =
             taskState.lastFailure.map { $0.revision == known.desiredRevision && .now - $0.time < Self.retryDelay }
             ?? false
-        if known.desiredRevision != present.status.servedRevision, !isBackingOff {
+        if known.desiredRevision != present.status.servedRevision, !isBackingOff, present.syncedAt != nil {
             let isCommitted = known.desiredRevision == known.history.stableRevision
             if !isCommitted {
                 // Lift the bans that were created under an earlier uncommitted revision, since this rollout supersedes that one.
@@ -212,6 +218,7 @@ final class RolloutAgent: Sendable {
             }
         }
         self.updateReadiness(targetRevision: currentState().desiredRevision)
+        if present.syncedAt != nil { self.hasCaughtUp.withLockedValue { $0 = true } }
         await self.prepareRollout(of: known, currentState, &taskState)
     }
 
@@ -301,67 +308,13 @@ final class RolloutAgent: Sendable {
         )
     }
 
-    /// Switches the node to a configuration revision, and returns the errors if that fails.
-    private func activate(
-        _ revision: ConfigurationRevision?,
-        of rollout: Rollout?,
-        isCommitted: Bool,
-        _ taskState: inout TaskState
-    )
-        async -> [String]
-    {
-        guard let configuration = self.components.rolloutLoader else { return [] }
-        var next = RolloutConfigurationLoader.SelectedRevision(revision: revision, isSwitching: true)
-        do throws(InvalidConfigurationError) {
-            if let validated = taskState.validatedBundle.take(), validated.id == rollout?.id,
-                validated.revision == revision
-            {
-                next.fragment = validated.part
-            } else if let revision {
-                next.fragment = try await self.fetchConfigurationFiles(of: revision, for: rollout, taskState)
-            }
-        } catch {
-            return error.messages
-        }
-        let present = configuration.selectedRevision.withLockedValue { $0 }
-        let file = self.components.reloader.fileConfiguration
-        if isCommitted, let previous = taskState.previouslyServed, previous.hash == revision?.bundleHash {
-            next.rollback = .init(
-                snapshot: previous.configuration,
-                isSnapshotOutdated: present.wasReloaded,
-                openListeners: Set(file.listeners.map(\.name))
-            )
-        }
-        configuration.selectedRevision.withLockedValue { [next] in $0 = next }
-        let outcome = await self.components.reloader.reload()
-        let errors: [String] =
-            switch outcome {
-            case .applied: []
-            case .rejected(let lines), .incomplete(let lines): lines
-            case .unavailable(let reason): ["error: \(reason)"]
-            }
-        (next.rollback, next.isSwitching) = (nil, false)
-        next.canServeTraffic = !self.components.reloader.fileConfiguration.hasNoListenersOrSources
-        if case .incomplete = outcome {
-            var restored = present
-            restored.isSwitching = true
-            restored.rollback = .init(
-                snapshot: file,
-                isSnapshotOutdated: false,
-                openListeners: Set(file.listeners.map(\.name))
-            )
-            configuration.selectedRevision.withLockedValue { [restored] in $0 = restored }
-            _ = await self.components.reloader.reload()
-        }
-        configuration.selectedRevision.withLockedValue { [next] in $0 = errors.isEmpty ? next : present }
-        guard errors.isEmpty else { return errors }
-        taskState.previouslyServed = (present.revision?.bundleHash, file)
+    /// Records that the node serves another revision.
+    func recordActivation(of revision: ConfigurationRevision?) async {
         // Restart the traffic samples for canary analysis, so that requests under the previous revision do not count for the new one.
         await self.sampleHealthMetrics(isCanaryBaseline: false)
         self.state.withLockedValue {
             ($0.status.servedRevision, $0.counts) = (revision, [$0.status.currentMetrics])
         }
         self.logger.notice("shared configuration applied", metadata: ["number": "\(revision?.number ?? 0)"])
-        return []
     }
 }

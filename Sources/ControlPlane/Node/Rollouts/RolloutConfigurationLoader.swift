@@ -1,6 +1,8 @@
 package import ApusConfiguration
+import Discovery
 import NIOConcurrencyHelpers
 import Rollouts
+import Systemd
 
 /// Loads a node's configuration from the host's local file and the shared revision that it should serve.
 package final class RolloutConfigurationLoader: Sendable {
@@ -109,6 +111,14 @@ package final class RolloutConfigurationLoader: Sendable {
             }
         }
         return nil
+    }
+
+    func makeValidator(inheritedSockets: [InheritedSocket], nameResolver: any NameResolver) -> RolloutValidator {
+        RolloutValidator(
+            loadConfiguration: self.loadConfiguration,
+            inheritedSockets: inheritedSockets,
+            nameResolver: nameResolver
+        )
     }
 
     /// Returns the configuration to apply on a reload.

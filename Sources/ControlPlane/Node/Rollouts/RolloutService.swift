@@ -14,7 +14,6 @@ final class RolloutService: Service {
     private static let rpcTopic = MemberRPC.Topic("rollouts")
     /// How often the rollout history is synced with other members, during a rollout and between rollouts.
     private static let syncIntervals = (running: Duration.milliseconds(500), settled: Duration.seconds(5))
-    private static let startupSyncTimeout = Duration.seconds(10)
 
     /// The request and response payload of the RPC that syncs rollout history.
     private struct HistorySyncMessage: BinaryPackable, Sendable {
@@ -99,13 +98,13 @@ final class RolloutService: Service {
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
                 group.addTask { await self.agent.run { self.stateMachine.withLockedValue { $0 } } }
-                if self.agent.participatesInRollouts { await self.syncHistoryAtStartup() }
                 var last = ContinuousClock.now
                 while (try? await Task.sleep(
                     for: self.history.latestAttempt == nil && !self.agent.participatesInRollouts
                         ? Self.syncIntervals.settled : Self.syncIntervals.running
                 )) != nil {
-                    guard self.history.latestAttempt?.state == .running || .now - last >= Self.syncIntervals.settled
+                    guard self.agent.isHistorySynced,
+                        self.history.latestAttempt?.state == .running || .now - last >= Self.syncIntervals.settled
                     else {
                         continue
                     }
@@ -116,28 +115,25 @@ final class RolloutService: Service {
         }
     }
 
-    /// Fetches the rollout history at startup.
-    ///
-    /// If no member responds, the local history applies.
-    private func syncHistoryAtStartup() async {
-        await self.agent.waitUntilJoined()
-        let deadline = ContinuousClock.now + Self.startupSyncTimeout
-        while true {
-            guard .now < deadline else {
-                self.logger.warning(
-                    "timed out fetching the rollout history from members; using the stored revision",
-                    metadata: ["remedy": "allow TCP connections to the cluster port between all hosts"]
-                )
-                break
-            }
-            let isKnown = self.rpc.liveMembers.allSatisfy { $0.protocolNumber != nil }
-            if isKnown, self.rpc.membersWithEncryptedRPC.isEmpty { break }
-            if isKnown, await self.syncHistory(with: nil).count > 1 { break }
-            guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
+    /// Fetches these members' rollout histories for the startup sync, and returns whether they all responded.
+    func copyHistory(from members: [String]) async -> Bool {
+        guard self.agent.participatesInRollouts else { return true }
+        let statuses: [String: RolloutNodeStatus] = await self.syncHistory(with: members)
+        // A member that only relays rollouts may lack their history.
+        if !members.contains(where: { statuses[$0]?.hasRolloutsEnabled != false }) {
+            _ = await self.syncHistory(with: nil)
         }
-        self.updateState { $0.abandonInterruptedRollout(unixMilliseconds: WallClock.unixMilliseconds) }
+        return members.allSatisfy { statuses[$0] != nil }
+    }
+
+    /// Applies the history that the node has after the startup sync.
+    func finishStartup() {
+        let hosts: Set<String> = Set(self.hostsByLiveNode.values)
+        self.updateState { $0.abandonInterruptedRollout(liveHosts: hosts, unixMilliseconds: WallClock.unixMilliseconds) }
         self.agent.markHistorySynced()
     }
+
+    var isCatchingUp: Bool { self.agent.isCatchingUp }
 
     /// Maps each live node that supports rollouts to its host.
     private var hostsByLiveNode: [String: String] {

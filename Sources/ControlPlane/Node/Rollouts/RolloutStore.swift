@@ -10,7 +10,7 @@ import Rollouts
 /// All methods block.
 struct RolloutStore: Sendable {
     /// The names of the checkpoint file and of its backup, from which a node can recover without other members.
-    private static let checkpointFileNames = ["book", "book.copy"]
+    static let checkpointFileNames = ["book", "book.copy"]
 
     private let directoryPath: String
     private let settings: Configuration.Rollouts
@@ -20,7 +20,7 @@ struct RolloutStore: Sendable {
     /// Creates the store, or returns nil if the host does not use rollouts.
     init?(of configuration: Configuration, node name: String) {
         guard let settings = configuration.rollouts else { return nil }
-        self.directoryPath = StateFile.path("rollouts", node: name, in: configuration.node.stateDirectory)
+        self.directoryPath = SharedStateKind.rollouts.path(node: name, in: configuration.node.stateDirectory)
         self.settings = settings
     }
 

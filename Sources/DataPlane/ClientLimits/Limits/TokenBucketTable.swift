@@ -136,6 +136,35 @@ package final class TokenBucketTable: Sendable {
         }
     }
 
+    /// Returns one page of the buckets that are not full, for a starting node.
+    ///
+    /// Unreported usage is left out, because that node is about to be charged for it.
+    package func page(after previous: TokenBucketPage, now: UInt64) -> TokenBucketPage {
+        let count: Int = self.hashTableSetCount * Self.bucketsPerHashTableSet
+        var page: TokenBucketPage = TokenBucketPage()
+        for entry in min(previous.nextIndex ?? 0, count)..<count {
+            guard page.buckets.count < TokenBucketPage.maxBucketCount else {
+                page.nextIndex = entry
+                break
+            }
+            let fullAt: UInt64 = (self.bucketFullTimes + entry).pointee.load(ordering: .relaxed)
+            guard fullAt > now else { continue }
+            let unreported: UInt64 = (self.unreportedUsageNanoseconds + entry).pointee.load(ordering: .relaxed)
+            guard fullAt - now > unreported else { continue }
+            let key: UInt64 = (self.bucketKeys + entry).pointee.load(ordering: .relaxed)
+            page.buckets.append(TokenBucketPage.Bucket(key: key, refillNanoseconds: fullAt - now - unreported))
+        }
+        return page
+    }
+
+    /// Takes over another node's buckets, except where the local one is emptier.
+    package func merge(_ page: TokenBucketPage, now: UInt64) {
+        for bucket in page.buckets {
+            let fullAt: UInt64 = now + min(bucket.refillNanoseconds, Self.maxRefillNanoseconds)
+            (self.bucketFullTimes + self.entryIndex(of: bucket.key, now: now)).pointee.max(fullAt, ordering: .relaxed)
+        }
+    }
+
     // MARK: Entries
 
     /// Returns the index of a key's token bucket, allocating one if needed.

@@ -40,7 +40,7 @@ extension ClusterSimulation {
                 checker.keep(overrides, by: process)
                 hosts[process.host].savedOverrides = overrides
             case .joined: process.isJoined = true
-            case .noPeersFound, .surveyCompleted, .resolved, .certificateDigest, .certificates: break
+            case .noPeersFound, .surveyCompleted, .resolved, .certificateDigest, .certificates, .stateCopied: break
             case .nameConflict(let holder, _): process.nameHolder = holder
             case .staleEpoch(let holder): process.supersededBy = holder
             case .log(let note):

@@ -1,0 +1,169 @@
+import Base
+import Cluster
+import Gossip
+
+/// What a node tells starting members about its own startup sync.
+struct SyncStatus: BinaryPackable, Sendable, Equatable {
+    /// Whether the node has the cluster's state.
+    ///
+    /// Unlike readiness, a drain or a failed pool does not clear this.
+    var isSynced: Bool = false
+    /// See ``SeedSearch/hasFoundAll``.
+    var hasFoundAllSeeds: Bool = false
+    /// A hash of the live members, including the node itself.
+    var membersHash: UInt64 = 0
+
+    mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packBool(&self.isSynced)
+        packer.packBool(&self.hasFoundAllSeeds)
+        packer.packInteger(&self.membersHash)
+    }
+}
+
+/// Decides from which members a starting node copies the cluster's state, and when it has that state.
+///
+/// It performs no I/O. See `docs/development/shared-state.md`.
+struct StartupSyncStateMachine: Sendable {
+    /// The node's view of the cluster.
+    struct Input: Sendable {
+        var local: MemberIdentity
+        /// The other live members.
+        var members: [ClusterView.Member]
+        var seeds: SeedSearch
+
+        var membersHash: UInt64 {
+            (self.members.map(\.identity) + [self.local]).reduce(0) {
+                $0 &+ HashMixer.combine(HashMixer.hash($1.name), $1.epoch)
+            }
+        }
+    }
+
+    /// The members to copy from.
+    enum Source: Sendable, Equatable {
+        /// One member that has the cluster's state.
+        case synced(MemberIdentity)
+        /// All members that were not copied yet, none of which has the cluster's state.
+        case all([MemberIdentity])
+
+        var members: [MemberIdentity] {
+            switch self {
+            case .synced(let member): [member]
+            case .all(let members): members
+            }
+        }
+    }
+
+    private struct Peer: Sendable {
+        var status: SyncStatus?
+        var isQueryRunning: Bool = false
+        /// When the last query ended.
+        var queriedAt: Duration?
+        var failedCopyCount: Int = 0
+        var isCopied: Bool = false
+    }
+
+    private static let maxConcurrentQueries: Int = 8
+    /// The time between two queries to one member, per live member.
+    private static let queryIntervalPerMember: Duration = .milliseconds(20)
+    /// How much earlier than this node a member of an older release must have started for its readiness to be trusted.
+    ///
+    /// Such members also become ready when they have found only one another.
+    private static let olderReleaseMinAgeMilliseconds: UInt64 = 10_000
+
+    /// Whether the node has copied the best source that it could find, and so may serve.
+    private(set) var hasCopied: Bool = false
+    /// Whether the node no longer looks for a better source.
+    private(set) var isFinal: Bool = false
+    private var peers: [MemberIdentity: Peer] = [:]
+
+    func status(_ input: Input) -> SyncStatus {
+        // A node that founded the cluster has its state, unless a seed or a new member may know more.
+        let isFounder: Bool = self.hasCopied && !input.seeds.hasSilentSeeds && self.uncopied(input).isEmpty
+        return SyncStatus(
+            isSynced: self.isFinal || isFounder,
+            hasFoundAllSeeds: input.seeds.hasFoundAll,
+            membersHash: input.membersHash
+        )
+    }
+
+    /// Returns the members to query for their status now, ready ones first.
+    mutating func startQueries(_ input: Input, now: Duration) -> [MemberIdentity] {
+        let live: Set<MemberIdentity> = Set(input.members.map(\.identity))
+        self.peers = self.peers.filter { live.contains($0.key) }
+        let interval: Duration = Self.queryIntervalPerMember * live.count
+        func rank(_ member: ClusterView.Member) -> (Duration, Int, UInt64) {
+            // The hash spreads the nodes of a burst over the sources.
+            let hash: UInt64 = HashMixer.combine(HashMixer.hash(member.identity.name), HashMixer.hash(input.local.name))
+            return (self.peers[member.identity]?.queriedAt ?? .zero, member.metadata.isReady ? 0 : 1, hash)
+        }
+        let due: [ClusterView.Member] = self.uncopied(input).filter { member in
+            let peer: Peer = self.peers[member.identity] ?? Peer()
+            return member.hasStartupSync && !peer.isQueryRunning && peer.queriedAt.map { now - $0 >= interval } ?? true
+        }
+        let room: Int = Self.maxConcurrentQueries - self.peers.values.count(where: \.isQueryRunning)
+        let chosen: [MemberIdentity] = due.sorted { rank($0) < rank($1) }.prefix(max(0, room)).map(\.identity)
+        for member in chosen { self.peers[member, default: Peer()].isQueryRunning = true }
+        return chosen
+    }
+
+    /// Records a member's status, which is nil if it did not respond.
+    mutating func queryEnded(to member: MemberIdentity, status: SyncStatus?, now: Duration) {
+        guard var peer = self.peers[member] else { return }
+        (peer.status, peer.isQueryRunning, peer.queriedAt) = (status, false, now)
+        self.peers[member] = peer
+    }
+
+    /// Returns the members to copy from now, or nil to keep looking.
+    func source(_ input: Input) -> Source? {
+        guard !self.isFinal else { return nil }
+        let members: [ClusterView.Member] = self.uncopied(input)
+        let isSearchOver: Bool = self.hasCopied || input.seeds.isOver
+        var synced: [MemberIdentity] = members.map(\.identity).filter { self.peers[$0]?.status?.isSynced == true }
+        if synced.isEmpty, members.allSatisfy({ !$0.hasStartupSync || self.peers[$0.identity]?.queriedAt != nil }) {
+            synced = members.filter { $0.isOlderRelease && $0.metadata.isReady }.map(\.identity).filter {
+                isSearchOver || input.seeds.hasFoundAll
+                    || $0.epoch + Self.olderReleaseMinAgeMilliseconds < input.local.epoch
+            }
+        }
+        func rank(_ member: MemberIdentity) -> (Int, UInt64) { (self.peers[member]?.failedCopyCount ?? 0, member.epoch) }
+        if let best = synced.min(by: { rank($0) < rank($1) }) { return .synced(best) }
+        guard members.allSatisfy({ $0.isOlderRelease || self.peers[$0.identity]?.status != nil }),
+            !self.hasCopied || !members.isEmpty, isSearchOver || self.hasMetEveryone(input)
+        else { return nil }
+        return .all(members.map(\.identity))
+    }
+
+    mutating func copyEnded(from source: Source, isComplete: Bool) {
+        for member in source.members {
+            self.peers[member, default: Peer()].isCopied = isComplete
+            guard !isComplete else { continue }
+            self.peers[member]?.status = nil
+            self.peers[member]?.failedCopyCount += 1
+        }
+        guard isComplete else { return }
+        self.hasCopied = true
+        if case .synced = source { self.isFinal = true }
+    }
+
+    /// Stops looking for a better source, and reports the node as synced from now on.
+    mutating func giveUp() { (self.isFinal, self.peers) = (true, [:]) }
+
+    private func uncopied(_ input: Input) -> [ClusterView.Member] {
+        input.members.filter { self.peers[$0.identity]?.isCopied != true }
+    }
+
+    /// Whether all members have found their seeds and know the same members, so that no seed leads to another one.
+    ///
+    /// A node without members cannot tell, because the cluster may yet contact it.
+    private func hasMetEveryone(_ input: Input) -> Bool {
+        let expected: SyncStatus = SyncStatus(isSynced: false, hasFoundAllSeeds: true, membersHash: input.membersHash)
+        return input.seeds.hasFoundAll && !input.members.isEmpty
+            && input.members.allSatisfy { self.peers[$0.identity]?.status == expected }
+    }
+}
+
+extension ClusterView.Member {
+    fileprivate var hasStartupSync: Bool { self.protocolNumber ?? 0 >= GossipProtocolVersion.firstWithStartupSync }
+    /// Whether the member has announced a protocol version without ``SyncStatus``.
+    fileprivate var isOlderRelease: Bool { self.protocolNumber != nil && !self.hasStartupSync }
+}
