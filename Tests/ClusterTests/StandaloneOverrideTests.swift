@@ -11,9 +11,11 @@ struct StandaloneOverrideTests {
     private let clock = Watched<UInt64>(1_700_000_000_000)
 
     /// A node that has started.
-    private func started(_ directory: String?, _ name: String = "one") async throws -> TestNode {
+    private func started(_ directory: String?, _ name: String = "one", adopting files: [String] = []) async throws
+        -> TestNode
+    {
         let clock = self.clock
-        let node = try TestNode(name, isAlone: true, stateDirectory: directory, wallClock: { clock.value })
+        let node = try TestNode(name, isAlone: true, stateDirectory: directory, adopting: files, wallClock: { clock.value })
         await node.service.startStandalone()
         return node
     }
@@ -110,9 +112,7 @@ struct StandaloneOverrideTests {
         let node = try await self.started(directory.path)
         #expect(await node.service.setOverride(self.drain, value: 1))
         await node.service.close()
-        let found = BackendOverrideFile(.override, in: directory.path, nodeName: "one").read(
-            adoptsOtherNodesFiles: false
-        )
+        let found = BackendOverrideFile(.override, in: directory.path, nodeName: "one").read()
         #expect(found.contents.unknownLines == lines)
         #expect(found.contents.overrides.map(\.subject) == [self.drain])
     }
@@ -124,11 +124,11 @@ struct StandaloneOverrideTests {
         #expect(await before.service.setOverride(self.drain, value: 1))
         #expect(await before.service.waitUntilOverridesSaved(.override) == nil)
         await before.service.close()
-        let after = try await self.started(directory.path, "two")
+        let after = try await self.started(directory.path, "two", adopting: directory.names)
         #expect(self.active(after) == [self.drain: 1])
         #expect(await after.service.setOverride(self.drain, value: nil))
         await after.service.close()
-        let last = try await self.started(directory.path, "three")
+        let last = try await self.started(directory.path, "three", adopting: directory.names)
         #expect(self.active(last).isEmpty)
         await last.service.close()
     }

@@ -42,6 +42,7 @@ struct RunningNode: Sendable {
         node = try Node(
             configuration: configuration,
             instance: nil,
+            directory: StateDirectory(configuration, instance: nil, logger: logger),
             logger: logger,
             lookingUp: hosts,
             watching: containers,

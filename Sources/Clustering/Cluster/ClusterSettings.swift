@@ -47,17 +47,12 @@ package struct ClusterSettings: Sendable {
     package var gossipInterval: Duration
     /// The directory in which operators' backend overrides are saved across restarts; nil disables saving.
     package var stateDirectory: String?
+    /// The names of other nodes' files in that directory, which this node merges if it has no such file itself.
+    package var adoptedFiles: [String] = []
     /// The gossip protocol's intervals, timeouts and size limits.
     package var gossip = GossipSettings()
     /// The DNS resolver options for seeds, which tests replace with a stub.
     var seedLookupOptions = SeedResolver.Options()
-
-    /// Whether this node, if it has no file of backend overrides, may load those saved under other node names.
-    ///
-    /// Without a cluster, each instance on a host has separate overrides.
-    var overrideFileAdoptionPolicy: BackendOverridePersister.AdoptionPolicy {
-        self.bindAddress != nil ? .cluster : self.metadata.instance == 0 ? .formerNodes : .never
-    }
 
     /// The maximum number of seeds, and of resolved seed addresses, that are used.
     static let maxSeeds = 256

@@ -25,12 +25,14 @@ extension Node {
         /// Nil if Kubernetes is not configured.
         let ingressController: IngressController?
         let rpc: MemberRPC
+        let directory: StateDirectory
 
         var membershipMarker: ClusterMembershipMarkerFile {
             ClusterMembershipMarkerFile(in: self.configuration.node.stateDirectory)
         }
 
-        init(configuration: Configuration, name: String, instance: Int?, logger: Logger) {
+        init(_ configuration: Configuration, name: String, instance: Int?, directory: StateDirectory, _ logger: Logger) {
+            self.directory = directory
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
             self.ingressController = Node.ingressController(for: configuration)
             self.rpc = MemberRPC(node: name, hasClusterKey: configuration.canSendSecretsToMembers)
@@ -141,6 +143,7 @@ extension Node {
             security: section?.security.settings ?? .insecure,
             stateDirectory: context.configuration.node.stateDirectory
         )
+        settings.adoptedFiles = context.directory.adoptedFiles(of: .overrides)
         guard let section else { return settings }
         settings.advertiseAddress = try section.advertisedAddress?.socketAddress
         settings.seeds = section.seedAddresses.compactMap { endpoint in
@@ -221,8 +224,11 @@ extension CertificateManager {
 
 extension ClusterService {
     /// Reads `cluster.key_file` again, and returns a closure that activates its gossip encryption keys.
-    func prepareKeyReload() throws -> @Sendable () -> Void {
-        let ring = try self.readKeyFile()
-        return { if let ring { self.replaceKeys(ring) } }
+    func prepareKeyReload(recordingIn directory: StateDirectory) throws -> @Sendable () -> Void {
+        guard let ring = try self.readKeyFile() else { return {} }
+        return {
+            self.replaceKeys(ring)
+            directory.recordKeys(ring)
+        }
     }
 }

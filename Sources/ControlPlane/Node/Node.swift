@@ -17,6 +17,7 @@ import UnixSignals
 package final class Node: Sendable {
     private let name: String
     private let logger: Logger
+    private let directory: StateDirectory
     private let controlEventLoopGroup: MultiThreadedEventLoopGroup
     private let proxy: ProxyServer
     private let discovery: Discovery
@@ -43,6 +44,7 @@ package final class Node: Sendable {
     ///   - configuration: The initial configuration.
     ///   - instance: The instance number N on this host, from 1. The name gets the suffix `-N`, and the admin port is
     ///     offset by N - 1.
+    ///   - directory: The state directory, which was opened before `shared` was loaded from it.
     ///   - logger: The node's logger.
     ///   - lookup: Resolves backend names. Nil uses the configured name servers and the system resolver.
     ///   - first: The initial configuration from containers, see ``initialContainers(for:of:)``.
@@ -53,6 +55,7 @@ package final class Node: Sendable {
     package init(
         configuration: Configuration,
         instance: Int?,
+        directory: StateDirectory,
         logger: Logger,
         lookingUp lookup: (any NameResolver)? = nil,
         adding first: DynamicConfigSourceState? = nil,
@@ -62,6 +65,7 @@ package final class Node: Sendable {
             .failingConfigurationLoader
     ) throws {
         self.name = Self.nodeName(configuredName: configuration.node.name, instanceNumber: instance)
+        self.directory = directory
         let logger = logger.withNodeMetadata(node: self.name)
         let inherited = try InheritedSockets.takeFromSystemd()
         let merged = MergedConfiguration(configuration.assigningInheritedSockets(inherited), first)
@@ -73,7 +77,7 @@ package final class Node: Sendable {
         let lookup = lookup ?? Resolver(configuration.resolver)
         let discovery = Discovery(nameResolver: lookup, fetching: { await lists.fetch($0, $1) }, logger: logger)
         let proxy = try Self.makeProxy(configuration, discovery, self.name, controlLoop, inherited, logger: logger)
-        let part = ClusterContext(configuration: configuration, name: self.name, instance: instance, logger: logger)
+        let part = ClusterContext(configuration, name: self.name, instance: instance, directory: directory, logger)
         let readiness = NodeReadiness(proxy: proxy, part) { discovery.neverLoadedSourceNames }
         let observer = StatisticsSampler(of: proxy) { readiness.lastReload }
         (self.discovery, self.proxy, self.readiness, self.statisticsSampler) = (discovery, proxy, readiness, observer)
@@ -93,7 +97,7 @@ package final class Node: Sendable {
             logger: logger,
             loadConfiguration: { () throws(InvalidConfigurationError) in try load().assigningInheritedSockets(inherited)
             }
-        ) { try operators.prepareTokenReload(beforeActivation: cluster?.prepareKeyReload()) }
+        ) { try operators.prepareTokenReload(beforeActivation: cluster?.prepareKeyReload(recordingIn: directory)) }
         self.containerService = ContainerLabelSyncService(source: containers, reloader: self.reloader)
         self.ingressService = KubernetesSyncService(part, reload: self.reloader, discovery: discovery, cluster: cluster)
         self.certificates = CertificateSyncService(manager: certificates, reloader: self.reloader)
@@ -167,7 +171,8 @@ package final class Node: Sendable {
             await self.shutDown()
             throw error
         }
-        await self.certificates.manager.loadStoredCertificates(self.reloader.acmeSettings)
+        let adopted: [String] = self.directory.adoptedFiles(of: .certificates)
+        await self.certificates.manager.loadStoredCertificates(self.reloader.acmeSettings, adopting: adopted)
         await self.auxiliaryClusterServices.restorePersistedState()
         if self.clusterServices.isEmpty { await self.cluster.startStandalone() }
         let forceQuit: ForceQuitHandler = ForceQuitHandler()
@@ -236,6 +241,7 @@ package final class Node: Sendable {
         await self.proxy.shutdown()
         await self.cluster.close()
         self.auxiliaryClusterServices.shutDown()
+        self.directory.unlock()
         try? await self.controlEventLoopGroup.shutdownGracefully()
     }
 

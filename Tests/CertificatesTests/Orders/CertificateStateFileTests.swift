@@ -28,7 +28,7 @@ struct CertificateStateFileTests {
             #expect(stat("\(directory)/certificates-lb%2F1.txt", &status) == 0 && status.st_mode & 0o777 == 0o600)
             #expect(file.read().contents.records == [self.record("a")])
             let other = CertificateStateFile(in: directory, nodeName: "lb-2")
-            #expect(other.read().contents.records == [self.record("a")])
+            #expect(other.read(adopting: ["certificates-lb%2F1.txt"]).contents.records == [self.record("a")])
         }
     }
 

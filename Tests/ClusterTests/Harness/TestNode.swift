@@ -73,6 +73,7 @@ final class TestNode: Sendable {
         isAlone: Bool = false,
         advertise: SocketAddress? = nil,
         stateDirectory: String? = nil,
+        adopting adoptedFiles: [String] = [],
         interval: Duration = .milliseconds(20),
         gossip: GossipSettings = TestNode.gossip,
         lookup: SeedResolver.Options = SeedResolver.Options(),
@@ -91,6 +92,7 @@ final class TestNode: Sendable {
             gossipInterval: interval,
             stateDirectory: stateDirectory
         )
+        settings.adoptedFiles = adoptedFiles
         settings.gossip = gossip
         settings.seedLookupOptions = lookup
         var hooks = ClusterHooks()

@@ -39,13 +39,13 @@ struct BackendOverrideFileTests {
         ]
         let text = self.withChecksum("apus overrides 1", others[0], "drain 1 5.0 - one api b", others[1], others[2])
         try directory.write("overrides-one.txt", text)
-        var found = self.file(directory).read(adoptsOtherNodesFiles: true)
+        var found = self.file(directory).read()
         #expect(found.status == .read)
         #expect(found.contents.overrides == [self.backendOverride("b")])
         #expect(found.contents.unknownLines == others.map { Array($0.utf8) })
         found.contents.overrides = []
         #expect(self.file(directory).write(found.contents, isWriteProtected: false) == nil)
-        #expect(self.file(directory).read(adoptsOtherNodesFiles: true) == found)
+        #expect(self.file(directory).read() == found)
     }
 
     @Test(
@@ -55,7 +55,7 @@ struct BackendOverrideFileTests {
     func damaged(text: String) throws {
         let directory = try TestStateDirectory()
         let path = try directory.write("overrides-one.txt", text)
-        #expect(self.file(directory).read(adoptsOtherNodesFiles: true).status == .damaged(movedTo: path + ".damaged"))
+        #expect(self.file(directory).read().status == .damaged(movedTo: path + ".damaged"))
         #expect(directory.names == ["overrides-one.txt.damaged"])
     }
 
@@ -65,20 +65,20 @@ struct BackendOverrideFileTests {
         let text = self.withChecksum("apus overrides 2", "drain 1 5.0 - one api b")
         let path = try directory.write("overrides-one.txt", text)
         let file = self.file(directory)
-        #expect(file.read(adoptsOtherNodesFiles: true).status == .unreadable("written by a newer release"))
+        #expect(file.read().status == .unreadable("written by a newer release"))
         let problem = file.write(BackendOverrideFileContents([self.backendOverride("a")]), isWriteProtected: true)
         #expect(problem?.hasPrefix("\(path): not overwriting an unreadable file") == true)
         #expect(try FileContents(path: path, maxSize: 1_000).bytes == Array(text.utf8))
         try #require(unlink(path) == 0)
         #expect(file.write(BackendOverrideFileContents([self.backendOverride("a")]), isWriteProtected: true) == nil)
-        #expect(file.read(adoptsOtherNodesFiles: true).contents.overrides == [self.backendOverride("a")])
+        #expect(file.read().contents.overrides == [self.backendOverride("a")])
     }
 
     @Test("a directory at the file's path is left untouched")
     func noFile() throws {
         let directory = try TestStateDirectory()
         try directory.makeDirectory("overrides-one.txt")
-        #expect(self.file(directory).read(adoptsOtherNodesFiles: true).status == .unreadable("it is a directory"))
+        #expect(self.file(directory).read().status == .unreadable("it is a directory"))
         #expect(directory.names == ["overrides-one.txt"])
     }
 
@@ -102,71 +102,15 @@ struct BackendOverrideFileTests {
         try directory.write("overrides-c.txt", "nonsense")
         try directory.write("other.txt", self.withChecksum("apus overrides 1", "drain 1 5.0 - one api other"))
         let names = directory.names
-        let found = self.file(directory, "new").read(adoptsOtherNodesFiles: true)
-        // The order depends on whether both writes fell in the same second.
-        let others = ["overrides-a.txt", "overrides-b.txt"]
-        #expect([.missing(others: others), .missing(others: others.reversed())].contains(found.status))
+        let found = self.file(directory, "new").read(adopting: names)
+        #expect(found.status == .missing(others: ["overrides-a.txt", "overrides-b.txt"]))
         #expect(Set(found.contents.overrides) == [self.backendOverride("a"), self.backendOverride("b")])
         #expect(directory.names == names)
         // A node with its own file ignores the others.
         #expect(
-            self.file(directory, "a").read(adoptsOtherNodesFiles: true).contents.overrides == [
+            self.file(directory, "a").read(adopting: names).contents.overrides == [
                 self.backendOverride("a")
             ]
         )
-    }
-
-    @Test("a file that trails the newest by more than the tombstone retention is skipped")
-    func longAgo() throws {
-        let directory = try TestStateDirectory()
-        let old = self.file(directory, "old")
-        #expect(old.write(BackendOverrideFileContents([self.backendOverride("a")]), isWriteProtected: false) == nil)
-        let age = Int(GossipSettings().overrideTombstoneRetention / .seconds(1)) + 1
-        var times = [timespec(tv_sec: time(nil) - age, tv_nsec: 0), timespec(tv_sec: time(nil) - age, tv_nsec: 0)]
-        try #require(utimensat(AT_FDCWD, old.path, &times, 0) == 0)
-        // A sole file is used regardless of age.
-        #expect(
-            self.file(directory, "new").read(adoptsOtherNodesFiles: true).contents.overrides == [
-                self.backendOverride("a")
-            ]
-        )
-        #expect(
-            self.file(directory, "b").write(
-                BackendOverrideFileContents([self.backendOverride("b")]),
-                isWriteProtected: false
-            )
-                == nil
-        )
-        #expect(
-            self.file(directory, "new").read(adoptsOtherNodesFiles: true).contents.overrides == [
-                self.backendOverride("b")
-            ]
-        )
-    }
-
-    @Test("a standalone node adopts files only if no other node uses the directory")
-    func sharedDirectory() async throws {
-        let directory = try TestStateDirectory()
-        let loop = MultiThreadedEventLoopGroup.singleton.next()
-        func persister(_ name: String, _ heritage: BackendOverridePersister.AdoptionPolicy = .formerNodes)
-            -> BackendOverridePersister
-        {
-            BackendOverridePersister(in: directory.path, nodeName: name, adoptionPolicy: heritage, eventLoop: loop)
-        }
-        func found(_ persister: BackendOverridePersister) async throws -> [BackendOverride] {
-            try await persister.load().flatMap(\.contents.overrides)
-        }
-        let (first, second) = (persister("first"), persister("second"))
-        #expect(try await found(first) == [])
-        #expect(
-            self.file(directory, "first").write(
-                BackendOverrideFileContents([self.backendOverride("a")]),
-                isWriteProtected: false
-            ) == nil
-        )
-        #expect(try await found(second) == [])
-        for persister in [second, first] { try await loop.flatSubmit { persister.close() }.get() }
-        #expect(try await found(persister("third")) == [self.backendOverride("a")])
-        #expect(try await found(persister("fourth", .never)) == [])
     }
 }

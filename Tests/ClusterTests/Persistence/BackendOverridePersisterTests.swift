@@ -17,7 +17,6 @@ struct BackendOverridePersisterTests {
         BackendOverridePersister(
             in: directory.path,
             nodeName: "one",
-            adoptionPolicy: .never,
             eventLoop: MultiThreadedEventLoopGroup.singleton.next(),
             retryDelay: retryPause,
             timeout: timeout
@@ -26,7 +25,7 @@ struct BackendOverridePersisterTests {
 
     /// The overrides on disk.
     private func saved(_ directory: TestStateDirectory) -> [BackendOverride] {
-        BackendOverrideFile(.override, in: directory.path, nodeName: "one").read(adoptsOtherNodesFiles: false).contents
+        BackendOverrideFile(.override, in: directory.path, nodeName: "one").read().contents
             .overrides
     }
 

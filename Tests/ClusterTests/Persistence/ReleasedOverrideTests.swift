@@ -12,9 +12,7 @@ struct ReleasedOverrideTests {
         let (directory, file) = (try TestStateDirectory(), "overrides-Lone_node.1.txt")
         let text = try release.text(of: "kept/\(file)")
         try directory.write(file, text)
-        let found = BackendOverrideFile(.override, in: directory.path, nodeName: "Lone_node.1").read(
-            adoptsOtherNodesFiles: false
-        )
+        let found = BackendOverrideFile(.override, in: directory.path, nodeName: "Lone_node.1").read()
         #expect(found.status == .read && found.contents.unknownLines == [])
         let lines = ValueSnapshot.lines(of: found.contents.overrides, at: "decisions")
         #expect(try release.missing(in: "kept/decisions.txt", from: lines) == [])

@@ -102,6 +102,7 @@ struct RunCommand: AsyncParsableCommand {
                 metadata: ["remedy": "set node.state_directory to a directory of this user"]
             )
         }
+        let directory: StateDirectory = StateDirectory(configuration, instance: instance, logger: logger)
         let shared = RolloutConfigurationLoader(configuration, instance: instance) {
             part,
             host throws(InvalidConfigurationError) in
@@ -122,6 +123,7 @@ struct RunCommand: AsyncParsableCommand {
             let node = try Node(
                 configuration: shared.initialConfiguration,
                 instance: instance,
+                directory: directory,
                 logger: logger,
                 adding: containers,
                 watching: Node.containerUpdates,

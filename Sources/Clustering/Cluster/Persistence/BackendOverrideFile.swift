@@ -22,10 +22,6 @@ struct BackendOverrideFile: Sendable {
         var status = Status.missing(others: [])
     }
 
-    /// The maximum number of other nodes' override files to read.
-    ///
-    /// There is one per node name that has saved overrides.
-    private static let maxOtherNodesFilesToRead = 100
     private static let fileNameSuffix = ".txt"
 
     let kind: BackendOverride.Kind
@@ -51,12 +47,12 @@ struct BackendOverrideFile: Sendable {
 
     /// Reads the saved overrides.
     ///
-    /// If the file is missing and `adoptsOtherNodesFiles` is set, reads other nodes' files instead.
-    func read(adoptsOtherNodesFiles: Bool) -> LoadResult {
+    /// If the file is missing, reads those of `adoptedFiles` that have this kind instead.
+    func read(adopting adoptedFiles: [String] = []) -> LoadResult {
         let file: StateFile = Self.file(at: self.path)
         return switch file.load({ try BackendOverrideFileContents($0, self.kind) }) {
         case .loaded(let contents): LoadResult(contents: contents, status: .read)
-        case .missing: adoptsOtherNodesFiles ? self.readOtherNodesFiles() : LoadResult()
+        case .missing: self.readOtherNodesFiles(adoptedFiles)
         case .invalid(.damaged): LoadResult(status: .damaged(movedTo: file.damagedPath))
         case .invalid(.newerFormat): LoadResult(status: .unreadable("written by a newer release"))
         case .unreadable(let reason): LoadResult(status: .unreadable(reason))
@@ -75,10 +71,10 @@ struct BackendOverrideFile: Sendable {
     }
 
     /// Reads other nodes' overrides in this directory without changing their files.
-    private func readOtherNodesFiles() -> LoadResult {
+    private func readOtherNodesFiles(_ fileNames: [String]) -> LoadResult {
         var contents = BackendOverrideFileContents()
         var names: [String] = []
-        for name in self.otherNodesFileNames() {
+        for name in fileNames where name.hasPrefix(self.fileNamePrefix) {
             let file: StateFile = Self.file(at: "\(self.directory)/\(name)")
             guard
                 case .loaded(let other) = file.load(
@@ -93,25 +89,5 @@ struct BackendOverrideFile: Sendable {
             names.append(name)
         }
         return LoadResult(contents: contents, status: .missing(others: names))
-    }
-
-    /// Returns the names of other nodes' override files, newest first.
-    ///
-    /// Records of cleared overrides (tombstones) are kept for a limited time. A file that is older than the newest by
-    /// more than that time is skipped, since it could restore a cleared override.
-    private func otherNodesFileNames() -> [String] {
-        var files: [(name: String, written: Int)] = []
-        for name in FileOperations.entryNames(in: self.directory) {
-            var status = stat()
-            guard name.hasPrefix(self.fileNamePrefix), name.hasSuffix(Self.fileNameSuffix),
-                stat("\(self.directory)/\(name)", &status) == 0, status.st_mode & S_IFMT == S_IFREG
-            else { continue }
-            files.append((name, status.st_mtim.tv_sec))
-        }
-        let retention = Int(GossipSettings().overrideTombstoneRetention / .seconds(1))
-        let last = files.map(\.written).max() ?? 0
-        return files.filter { last - $0.written < retention }
-            .sorted { ($1.written, $0.name) < ($0.written, $1.name) }
-            .prefix(Self.maxOtherNodesFilesToRead).map(\.name)
     }
 }

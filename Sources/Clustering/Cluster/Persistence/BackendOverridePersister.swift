@@ -8,17 +8,6 @@ import NIOCore
 /// Changes made during a write are batched into the next one. Confined to its event loop, except for ``load()``. File
 /// I/O runs on other threads.
 final class BackendOverridePersister: @unchecked Sendable {
-    /// Whether a node without an override file loads the backend overrides saved under other node names.
-    ///
-    /// For example, a recreated container has a new node name but the old volume.
-    enum AdoptionPolicy: Sendable {
-        case never
-        /// Loads the override files saved under other node names, unless another running node uses the directory.
-        case formerNodes
-        /// Loads the override files of any node in the directory, since backend overrides apply to the whole cluster.
-        case cluster
-    }
-
     /// How long admin commands and shutdown wait for backend overrides to be written to disk.
     static let defaultDiskIOTimeout = TimeAmount.seconds(2)
     /// The factor by which the disk I/O timeout is extended at startup, since a node should not run without its saved
@@ -53,8 +42,8 @@ final class BackendOverridePersister: @unchecked Sendable {
     ///
     /// Empty if persistence is disabled.
     private var fileStates: [FileState]
-    private let directoryLock: StateDirectoryLock?
-    private let adoptionPolicy: AdoptionPolicy
+    /// See ``ClusterSettings/adoptedFiles``.
+    private let adoptedFiles: [String]
     /// The delay before retrying a failed write.
     private let retryDelay: TimeAmount
     private let diskIOTimeout: TimeAmount
@@ -72,7 +61,7 @@ final class BackendOverridePersister: @unchecked Sendable {
     init(
         in directory: String?,
         nodeName: String,
-        adoptionPolicy: AdoptionPolicy,
+        adoptedFiles: [String] = [],
         eventLoop: any EventLoop,
         retryDelay: TimeAmount = .seconds(10),
         timeout: TimeAmount = BackendOverridePersister.defaultDiskIOTimeout
@@ -83,31 +72,23 @@ final class BackendOverridePersister: @unchecked Sendable {
                     FileState(file: BackendOverrideFile($0, in: directory, nodeName: nodeName))
                 }
             } ?? []
-        self.directoryLock = directory.map { StateDirectoryLock($0) }
-        self.adoptionPolicy = adoptionPolicy
+        self.adoptedFiles = adoptedFiles
         self.eventLoop = eventLoop
         self.retryDelay = retryDelay
         self.diskIOTimeout = timeout
     }
 
-    /// Locks the state directory and reads the saved backend overrides.
+    /// Reads the saved backend overrides.
     ///
     /// On timeout, the files count as unreadable.
     func load() async throws -> [BackendOverrideFile.LoadResult] {
-        guard let lock = self.directoryLock else { return [] }
-        let (files, adoptionPolicy) = (self.fileStates.map(\.file), self.adoptionPolicy)
+        let (files, adoptedFiles) = (self.fileStates.map(\.file), self.adoptedFiles)
+        guard !files.isEmpty else { return [] }
         let promise = self.eventLoop.makePromise(of: [BackendOverrideFile.LoadResult].self)
         let timer = self.eventLoop.scheduleTask(in: self.diskIOTimeout * Self.startupDiskIOTimeoutMultiplier) {
             promise.succeed(files.map { _ in .init(status: .unreadable("disk I/O timed out")) })
         }
-        self.accessDisk {
-            let isShared = lock.acquireAndDetectOtherNodes()
-            return files.map {
-                $0.read(
-                    adoptsOtherNodesFiles: adoptionPolicy == .cluster || adoptionPolicy == .formerNodes && !isShared
-                )
-            }
-        }.whenComplete {
+        self.accessDisk { files.map { $0.read(adopting: adoptedFiles) } }.whenComplete {
             timer.cancel()
             promise.completeWith($0)
         }
@@ -166,10 +147,10 @@ final class BackendOverridePersister: @unchecked Sendable {
         return receipt
     }
 
-    /// Waits until pending writes finish, fail or time out, then releases the state directory lock.
+    /// Waits until pending writes finish, fail or time out.
     func close() -> EventLoopFuture<Void> {
         let pendingSaves = BackendOverride.Kind.allCases.map { self.whenSaved($0) }
-        return EventLoopFuture.andAllComplete(pendingSaves, on: self.eventLoop).map { self.directoryLock?.release() }
+        return EventLoopFuture.andAllComplete(pendingSaves, on: self.eventLoop)
     }
 
     private func accessDisk<Value: Sendable>(_ job: @escaping @Sendable () -> Value) -> EventLoopFuture<Value> {

@@ -104,7 +104,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
         self.overridePersister = BackendOverridePersister(
             in: settings.stateDirectory,
             nodeName: settings.nodeName,
-            adoptionPolicy: settings.overrideFileAdoptionPolicy,
+            adoptedFiles: settings.adoptedFiles,
             eventLoop: eventLoop
         )
         let local = MemberIdentity(name: settings.nodeName, epoch: settings.epoch)

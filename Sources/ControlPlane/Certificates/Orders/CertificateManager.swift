@@ -159,10 +159,13 @@ package final class CertificateManager: @unchecked Sendable {
     }
 
     /// Loads the stored certificates and returns once the listeners use them.
-    package func loadStoredCertificates(_ acmeSettings: ACMESettings?) async {
+    ///
+    /// `adoptedFiles` names other nodes' files in the state directory, whose certificates are loaded too.
+    package func loadStoredCertificates(_ acmeSettings: ACMESettings?, adopting adoptedFiles: [String]) async {
         let file = self.stateFile
         let found =
-            (try? await BlockingQueue.stateDirectory.run { file.read() }) ?? CertificateStateFile.LoadResult()
+            (try? await BlockingQueue.stateDirectory.run { file.read(adopting: adoptedFiles) })
+            ?? CertificateStateFile.LoadResult()
         if let errorMessage = found.errorMessage {
             self.logger.error("cannot load stored certificates", metadata: ["reason": "\(errorMessage)"])
         }

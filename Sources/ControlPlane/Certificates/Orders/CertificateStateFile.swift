@@ -16,8 +16,6 @@ struct CertificateStateFile: Sendable {
 
     private static let kind: String = CertificateManager.stateFilePrefix
     private static let fileNameSuffix = ".txt"
-    /// The maximum number of other nodes' files that are read.
-    private static let maxOtherNodeFiles = 100
 
     private let directory: String
     private let path: String
@@ -31,10 +29,8 @@ struct CertificateStateFile: Sendable {
         StateFile(path: path, maxSize: CertificateStateFileContents.maxSize, ifUnreadable: .protect)
     }
 
-    /// Reads the certificate state files of this node and of other nodes in the same directory.
-    ///
-    /// A recreated container gets a new node name, so its certificates are in the file saved under the old name.
-    func read() -> LoadResult {
+    /// Reads the certificate state files of this node and, without changing them, the named ones of other nodes.
+    func read(adopting adoptedFiles: [String] = []) -> LoadResult {
         var found = LoadResult()
         let file: StateFile = Self.file(at: self.path)
         switch file.load({ try CertificateStateFileContents($0) }) {
@@ -46,12 +42,7 @@ struct CertificateStateFile: Sendable {
         case .unreadable(let reason):
             (found.isWriteProtected, found.errorMessage) = (true, "\(self.path): cannot be read: \(reason)")
         }
-        let others = FileOperations.entryNames(in: self.directory).filter {
-            $0.hasPrefix(Self.kind + "-") && $0.hasSuffix(Self.fileNameSuffix)
-        }
-        for path in others.sorted().map({ "\(self.directory)/\($0)" }).filter({ $0 != self.path }).prefix(
-            Self.maxOtherNodeFiles
-        ) {
+        for path in adoptedFiles.map({ "\(self.directory)/\($0)" }) {
             if case .loaded(let text) = Self.file(at: path).load(
                 isReadOnly: true,
                 { try CertificateStateFileContents($0) }

@@ -1,7 +1,7 @@
 import Glibc
 import Synchronization
 
-/// Detects whether several nodes use one directory for their overrides: each holds a lock on the directory while it runs.
+/// Detects whether several nodes use one state directory: each holds a lock on the directory while it runs.
 ///
 /// The kernel releases the lock of a process that is killed.
 final class StateDirectoryLock: Sendable {

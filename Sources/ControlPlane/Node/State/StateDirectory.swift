@@ -1,0 +1,124 @@
+package import ApusConfiguration
+import Base
+import Cluster
+import Gossip
+package import Logging
+
+/// A node's state directory, in which a node with a new name has adopted the files of earlier names.
+///
+/// A recreated container has a new hostname but its old volume. Other names' files are only read, because their nodes
+/// may be running or may start again.
+package final class StateDirectory: Sendable {
+    /// The most files with one prefix that a node merges.
+    private static let maxMergedFiles: Int = 100
+
+    private let path: String
+    private let nodeName: String
+    private let clusterName: String?
+    private let lock: StateDirectoryLock
+    /// The other names' files that this node merges, newest first.
+    private let merged: [StoredState]
+
+    /// Locks the directory and adopts files; blocks, and must precede every other access to the node's files.
+    package init(_ configuration: Configuration, instance: Int?, logger: Logger) {
+        let path: String = configuration.node.stateDirectory
+        let name: String = Node.nodeName(configuredName: configuration.node.name, instanceNumber: instance)
+        (self.path, self.nodeName, self.clusterName) = (path, name, configuration.cluster?.name)
+        self.lock = StateDirectoryLock(path)
+        let isShared: Bool = self.lock.acquireAndDetectOtherNodes()
+        var own: NodeRecord = NodeRecord(clusterName: configuration.cluster?.name)
+        if case .keyFile(let file)? = configuration.cluster?.security {
+            // Without its key, the node is about to exit.
+            guard let ring = try? ClusterKeyFile.read(at: file) else {
+                self.merged = []
+                return
+            }
+            own.keyIDs = ring.keyIDs
+        }
+        let stored: [StoredState] = StoredState.list(in: path)
+        let records: [String: NodeRecord?] = Dictionary(
+            uniqueKeysWithValues: Set(stored.map(\.node) + [name]).map { ($0, NodeRecord.read(node: $0, in: path)) }
+        )
+        let policy: AdoptionPolicy = AdoptionPolicy(own: own, isInstance: instance != nil, isShared: isShared)
+        let others: [StoredState] = stored.filter { $0.node != name && policy.allows($0, of: records[$0.node] ?? nil) }
+        self.merged = Self.recent(others.filter(\.isMerged))
+        // A name that has run before keeps what it has, or state that an operator has deleted would return.
+        let (previous, ownStems): (NodeRecord?, Set<String>) =
+            (records[name] ?? nil, Set(stored.filter { $0.node == name }.map(\.stem)))
+        if previous?.isAdopting == true || ownStems.isEmpty && previous?.isSameCluster(as: own) != true {
+            var seen: Set<String> = ownStems
+            let newest: [StoredState] = others.filter { !$0.isMerged && seen.insert($0.stem).inserted }
+            own.isAdopting = !newest.isEmpty
+            own.write(node: name, in: path)
+            own.isAdopting = !self.copy(newest, logger: logger)
+        }
+        own.write(node: name, in: path)
+    }
+
+    /// The names of the other nodes' files that this node merges with its own state of this kind.
+    func adoptedFiles(of kind: SharedStateKind) -> [String] { self.merged.filter { $0.kind == kind }.map(\.fileName) }
+
+    /// Records rotated cluster keys in the background, so that the next name still recognizes this node's files.
+    func recordKeys(_ ring: KeyRing) {
+        BlockingQueue.stateDirectory.submit {
+            var record: NodeRecord =
+                NodeRecord.read(node: self.nodeName, in: self.path) ?? NodeRecord(clusterName: self.clusterName)
+            record.keyIDs = ring.keyIDs
+            record.write(node: self.nodeName, in: self.path)
+        }
+    }
+
+    func unlock() { self.lock.release() }
+
+    /// Copies files to this node's name, and returns whether all were copied.
+    private func copy(_ files: [StoredState], logger: Logger) -> Bool {
+        var copied: [String] = []
+        for file in files {
+            guard let error = file.copy(toNode: self.nodeName, in: self.path) else {
+                copied.append(file.fileName)
+                continue
+            }
+            logger.error(
+                "cannot adopt the state of an earlier node name",
+                metadata: [
+                    "file": "\(file.fileName)", "reason": "\(error)",
+                    "remedy": "make node.state_directory writable or free space on its disk, and restart the node",
+                ]
+            )
+        }
+        if !copied.isEmpty {
+            let names: String = copied.joined(separator: ", ")
+            logger.notice("adopted the state of earlier node names", metadata: ["files": "\(names)"])
+        }
+        return copied.count == files.count
+    }
+
+    /// Leaves out the files that trail the newest of their prefix by more than the time for which cleared overrides are
+    /// remembered, since they could restore one.
+    private static func recent(_ files: [StoredState]) -> [StoredState] {
+        Dictionary(grouping: files, by: \.stem).values.flatMap { (group: [StoredState]) -> [StoredState] in
+            let oldest: Duration = group[0].writtenAt - GossipSettings().overrideTombstoneRetention
+            return group.prefix(Self.maxMergedFiles).filter { $0.writtenAt > oldest }
+        }
+    }
+}
+
+/// Decides which other names' files a node may adopt.
+private struct AdoptionPolicy {
+    let own: NodeRecord
+    /// Whether the node is a numbered instance.
+    let isInstance: Bool
+    /// Whether another running node uses the directory.
+    let isShared: Bool
+
+    /// Whether a file may be adopted; `owner` is nil if its node left no record.
+    func allows(_ file: StoredState, of owner: NodeRecord?) -> Bool {
+        if owner?.hasOtherClusterName(than: self.own) == true { return false }
+        // Even standalone instances share certificates, since each would otherwise order its own.
+        if file.kind == .certificates { return true }
+        guard self.own.clusterName != nil else { return !self.isInstance && !self.isShared }
+        // Overrides have always survived the replacement of all keys.
+        guard let owner, !file.isMerged else { return true }
+        return owner.clusterName == nil ? !self.isShared : owner.isSameCluster(as: self.own)
+    }
+}
