@@ -134,7 +134,7 @@ let groups: KeyValuePairs<String, [Target]> = [
             name: "Control",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Base", "Caching", "CVersion", "HTTPWire", "Dashboard", "Rollouts",
+                    "ApusConfiguration", "Base", "Caching", "CVersion", "Gossip", "HTTPWire", "Dashboard", "Rollouts",
                     "Statistics", "Systemd",
                 ],
                 and: nio + nioHTTP + logging + lifecycle
@@ -169,9 +169,8 @@ let groups: KeyValuePairs<String, [Target]> = [
             name: "apus",
             dependencies: modules(
                 [
-                    "Auth", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Kubernetes",
-                    "Node", "Rollouts",
-                    "Statistics", "Terminal",
+                    "Auth", "ApusConfiguration", "Base", "Control", "Demo", "Gossip", "HTTPWire", "Import",
+                    "Kubernetes", "Node", "Rollouts", "Statistics", "Terminal",
                 ],
                 and: nio + logging + arguments
             )

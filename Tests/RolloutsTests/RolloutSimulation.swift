@@ -34,6 +34,8 @@ struct RolloutSimulation {
         var status = RolloutNodeStatus()
         var isAlive = true
         var isStarting = false
+        /// Whether the node announced its departure, and was ready until then.
+        var hasLeft = false
         var disk = RolloutCheckpoint()
         var isDiskFull = false
         /// The network partition.
@@ -233,7 +235,14 @@ struct RolloutSimulation {
             return
         }
         let statuses = query(all, by: name, isLeading: true)
-        nodes[name]?.machine.advanceRollout(statuses, hostsByLiveNode: living, now: now, unixMilliseconds: now)
+        let departed = nodes.filter { $0.value.hasLeft && !$0.value.isAlive }.mapValues(\.status.host)
+        nodes[name]?.machine.advanceRollout(
+            statuses,
+            hostsByLiveNode: living,
+            hostsByDepartedNode: departed,
+            now: now,
+            unixMilliseconds: now
+        )
     }
 
     private mutating func query(_ others: [String], by name: String, isLeading: Bool = false) -> [String:
@@ -275,7 +284,7 @@ struct RolloutSimulation {
 
     /// Simulates one second of requests.
     private mutating func request(at node: inout Node) {
-        guard traffic.rate > 0 else { return }
+        guard traffic.rate > 0, !node.hasLeft else { return }
         var (rate, failing, refused, slow) = (traffic.rate, traffic.failing, 0.01, 0.02)
         node.status.currentMetrics.backendsDown = 0
         switch harms[node.status.servedRevision?.bundleHash ?? ""] {

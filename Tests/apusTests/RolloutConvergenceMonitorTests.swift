@@ -11,7 +11,7 @@ struct RolloutConvergenceMonitorTests {
     ///
     /// Each poll lists the revisions that two hosts
     /// serve after the rollout of revision 2, with nil for a host that does not respond.
-    private func finalPoll(of polls: [[Int?]]) throws -> Int? {
+    private func finalPoll(of polls: [[Int?]], isGone: Bool = false) throws -> Int? {
         let json = """
             {"settled": 2, "members": [], "rollouts": [
               {"id": "1", "number": 2, "hash": "", "state": "done", "began": 1, "steps": [{"hosts": ["a", "b"]}]}]}
@@ -23,6 +23,7 @@ struct RolloutConvergenceMonitorTests {
             report.members = zip(["a", "b"], revisions).map {
                 .init(name: $0, host: $0, participation: $1 == nil ? .unresponsive : .participating, servedRevision: $1)
             }
+            report.members[1].isPresumedGone = isGone ? true : nil
             if monitor.isFinal(report, now: start + .seconds(index)) { return index + 1 }
         }
         return nil
@@ -38,6 +39,11 @@ struct RolloutConvergenceMonitorTests {
     func missedPolls() throws {
         #expect(try finalPoll(of: [[2, nil], [2, 2]]) == 2)
         #expect(try finalPoll(of: [[2, nil], [2, nil], [nil, 2], [2, nil], [2, 2]]) == 5)
+    }
+
+    @Test("a host that is presumed gone is not waited for")
+    func gone() throws {
+        #expect(try finalPoll(of: [[2, nil]], isGone: true) == 1)
     }
 
     @Test("polling ends early for an unreachable host, and at the timeout for an outdated one")

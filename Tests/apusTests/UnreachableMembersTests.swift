@@ -137,5 +137,7 @@ struct UnreachableMembersTests {
         // In a large cluster, load reports are relayed indirectly.
         let crowd = (0..<70).map { MemberReport.fixture("m\($0)", age: 20) }
         #expect(UnreachableMembers(members + crowd, .fixture(), since: 1).suspectedMemberNames == [])
+        let former = (0..<70).map { MemberReport.fixture("m\($0)", .left, gone: 20) }
+        #expect(UnreachableMembers(members + former, .fixture(), since: 1).suspectedMemberNames == ["b"])
     }
 }

@@ -31,6 +31,8 @@ struct CanaryAnalysis {
     private static let responseCategorySpikeThreshold = (increase: 0.3, minResponses: 50)
 
     let canaryNodeNames: Set<String>
+    /// The nodes that are draining or have left, and so are expected to lose their traffic.
+    var leavingNodeNames: Set<String> = []
     /// The length of one observation time slice in milliseconds.
     private let timeSliceMilliseconds: UInt64
     private var timeSliceEnd: UInt64
@@ -129,9 +131,12 @@ struct CanaryAnalysis {
         }
         if !allowsChange { found += describeResponseCategorySpikes(over: [before.own, now.others]) + lostListeners }
         // Requests that never arrive appear in no failure count, so check for a drop in traffic.
+        let staying: Int = canaryNodeNames.subtracting(leavingNodeNames).reduce(0) {
+            $0 + (lastStatusesByNode[$1]?.baselineMetrics.outcomes.requests ?? 0)
+        }
         let expected =
             before.others.requests < 100
-            ? 0 : Double(now.others.requests) * Double(before.own.requests) / Double(before.others.requests)
+            ? 0 : Double(now.others.requests) * Double(staying) / Double(before.others.requests)
         if !allowsChange, expected >= 200, Double(now.own.requests) < expected / 10 {
             found.append(
                 "traffic dropped: \(now.own.requests) requests received; the canary's earlier share of traffic predicts \(Int(min(expected, 1e15)))"

@@ -141,6 +141,8 @@ package struct RolloutNodeStatus: BinaryPackable, Sendable, Equatable {
 }
 
 extension RolloutNodeStatus {
+    var isDraining: Bool { !isReady && currentMetrics.isHealthy }
+
     /// Whether the node has validated a rollout, with or without errors, or does not take part in rollouts.
     func hasFinishedValidation(ofRollout id: UInt64) -> Bool { lastCheckedRolloutID == id || !hasRolloutsEnabled }
 }

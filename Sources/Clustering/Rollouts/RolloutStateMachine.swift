@@ -144,10 +144,16 @@ package struct RolloutStateMachine: Sendable {
     }
 
     /// Determines from all nodes' statuses how many rollout steps (batches of hosts) have validated the new configuration.
-    package mutating func recordValidation(_ statuses: [String: RolloutNodeStatus], hostsByLiveNode: [String: String]) {
+    ///
+    /// `departedHosts` need not validate.
+    package mutating func recordValidation(
+        _ statuses: [String: RolloutNodeStatus],
+        hostsByLiveNode: [String: String],
+        departedHosts: Set<String> = []
+    ) {
         guard let rollout = runningRollout, rollout.startedStepCount == 0 else { return }
         let pending = hostsByLiveNode.filter { statuses[$0.key]?.hasFinishedValidation(ofRollout: rollout.id) != true }
-        let finished = Set(hostsByLiveNode.values).subtracting(pending.values)
+        let finished = departedHosts.union(hostsByLiveNode.values).subtracting(pending.values)
         let steps = rollout.steps.dropFirst(validatedStepCount).prefix { finished.isSuperset(of: $0.hosts) }
         recordValidation(ofRollout: rollout.id, stepCount: validatedStepCount + steps.count)
     }
@@ -314,22 +320,27 @@ package struct RolloutStateMachine: Sendable {
     /// - Parameters:
     ///   - statusesByNode: The statuses by node name, including this node's.
     ///   - hostsByLiveNode: See ``shouldLeadRollout(asNode:among:now:)``.
+    ///   - hostsByDepartedNode: The hosts of the nodes that left in good health, as in a scale-in.
     ///   - now: The monotonic time.
     ///   - unixMilliseconds: The time in Unix milliseconds, for display only.
     package mutating func advanceRollout(
         _ statusesByNode: [String: RolloutNodeStatus],
         hostsByLiveNode: [String: String],
+        hostsByDepartedNode: [String: String] = [:],
         now: UInt64,
         unixMilliseconds: UInt64
     ) {
         guard let rollout = runningRollout else { return becomeFollower() }
-        recordValidation(statusesByNode, hostsByLiveNode: hostsByLiveNode)
+        let departures: RolloutDepartures =
+            RolloutDepartures(hostsByDepartedNode, from: rollout, statusesByNode, hostsByLiveNode: hostsByLiveNode)
+        recordValidation(statusesByNode, hostsByLiveNode: hostsByLiveNode, departedHosts: departures.hosts)
         var supervisor =
             self.supervisor.flatMap { $0.rollout.id == rollout.id ? $0 : nil } ?? RolloutSupervisor(rollout, now: now)
         let verdict = supervisor.evaluate(
             rollout,
             statusesByNode,
             hostsByLiveNode: hostsByLiveNode,
+            departures: departures,
             validatedStepCount: validatedStepCount,
             now: now
         )

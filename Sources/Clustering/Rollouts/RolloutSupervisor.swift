@@ -34,6 +34,7 @@ struct RolloutSupervisor {
     ///
     /// They catch up later.
     private var skippedHosts: Set<String> = []
+    private var departures: RolloutDepartures = RolloutDepartures()
     /// The canary analysis of the hosts in the current rollout step.
     private var currentStepAnalysis: CanaryAnalysis?
     /// The continuing canary analysis of the hosts that earlier rollout steps updated.
@@ -54,13 +55,14 @@ struct RolloutSupervisor {
         _ latestRollout: Rollout,
         _ statusesByNode: [String: RolloutNodeStatus],
         hostsByLiveNode: [String: String],
+        departures: RolloutDepartures,
         validatedStepCount: Int,
         now: UInt64
     ) -> Verdict {
         if latestRollout.startedStepCount != rollout.startedStepCount || validatedStepCount != self.validatedStepCount {
             (phaseStartedAt, allHostsRespondedAt, currentStepAnalysis, earlierStepsAnalysis) = (now, now, nil, nil)
         }
-        (rollout, self.validatedStepCount) = (latestRollout, validatedStepCount)
+        (rollout, self.validatedStepCount, self.departures) = (latestRollout, validatedStepCount, departures)
         let hosts = Set(rollout.hosts)
         let participants = statusesByNode.filter { $0.value.hasRolloutsEnabled && hosts.contains($0.value.host) }
         for (name, status) in statusesByNode
@@ -100,7 +102,7 @@ struct RolloutSupervisor {
     private mutating func evaluateValidation(_ errors: [String], hostsByLiveNode: [String: String], now: UInt64)
         -> Verdict
     {
-        let hosts = hostsPendingValidation(hostsByLiveNode: hostsByLiveNode)
+        let hosts = hostsPendingValidation(hostsByLiveNode: hostsByLiveNode).filter { !departures.hosts.contains($0) }
         if hosts.isEmpty { return errors.isEmpty ? .pass : .end(.rejected, errors) }
         // Early in the phase, keep waiting for the other nodes, so that the operator sees all errors at once.
         if !errors.isEmpty, now - phaseStartedAt > Self.timeoutsInMilliseconds.errors { return .end(.rejected, errors) }
@@ -148,23 +150,18 @@ struct RolloutSupervisor {
         // Proceed only if a majority of hosts, or the node that started the rollout, responds. Otherwise this may be
         // the minority side of a network partition whose other side will roll back.
         let mayProceed = statuses[rollout.originNode] != nil || 2 * responding.count > rollout.hosts.count
-        let required = mayProceed ? updated.subtracting(skippedHosts) : Set(rollout.hosts)
-        let lost = required.subtracting(responding).union(
-            initialCanaryStatusesByNode.filter { statuses[$0.key] == nil }.map(\.value.host)
-        )
+        let required =
+            mayProceed ? updated.subtracting(skippedHosts).subtracting(departures.hosts) : Set(rollout.hosts)
+        let watched: [String: RolloutNodeStatus] = initialCanaryStatusesByNode.filter {
+            !departures.nodes.contains($0.key)
+        }
+        let lost = required.subtracting(responding).union(watched.filter { statuses[$0.key] == nil }.map(\.value.host))
         if let verdict = waitForUnresponsiveHosts(lost, hostsByLiveNode: hostsByLiveNode, now: now) { return verdict }
-        if let name = initialCanaryStatusesByNode.filter({ statuses[$0.key]?.processNonce != $0.value.processNonce })
-            .keys
-            .min()
-        {
+        if let name = watched.filter({ statuses[$0.key]?.processNonce != $0.value.processNonce }).keys.min() {
             return .end(.rejected, ["\(name) restarted while running the new revision"])
         }
-        let loading = Set(
-            initialCanaryStatusesByNode.filter { statuses[$0.key]?.servedRevision != rollout.revision }.map(
-                \.value.host
-            )
-        )
-        .sorted()
+        let loading = Set(watched.filter { statuses[$0.key]?.servedRevision != rollout.revision }.map(\.value.host))
+            .sorted()
         guard !loading.isEmpty else { return nil }
         // Allow a long timeout, because reloading a configuration with large map files can be slow.
         return now - phaseStartedAt > Self.timeoutsInMilliseconds.load
@@ -205,6 +202,11 @@ struct RolloutSupervisor {
                     now: now
                 )
             phaseStartedAt = now
+        }
+        if rollout.startedStepCount > 1 {
+            let leaving: Set<String> = departures.nodes.union(statuses.filter(\.value.isDraining).keys)
+            currentStepAnalysis?.leavingNodeNames.formUnion(leaving)
+            earlierStepsAnalysis?.leavingNodeNames.formUnion(leaving)
         }
         currentStepAnalysis?.addRequestOutcomes(from: statusesForComparison(with: current), now: now)
         earlierStepsAnalysis?.addRequestOutcomes(from: statusesForComparison(with: earlier), now: now)

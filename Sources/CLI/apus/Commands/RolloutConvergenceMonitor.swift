@@ -33,9 +33,9 @@ extension RolloutsDocument {
         return members.filter { $0.participation == .participating && !expected.contains($0.servedRevision) }
     }
 
-    /// The hosts that are known to use rollouts, and on which no node responded.
+    /// The hosts that are known to use rollouts, and on which no node responded although one may be serving.
     var unreachedHosts: Set<String> {
-        Set(members.map(\.host))
+        Set(members.filter { $0.isPresumedGone != true }.map(\.host))
             .subtracting(members.filter { $0.participation != .unresponsive }.map(\.host))
             .intersection(rollouts.flatMap(\.steps).flatMap(\.hosts))
     }

@@ -24,7 +24,7 @@ struct RolloutProgressPrinter {
     /// Follows the rollout and returns its outcome, or nil if another rollout superseded it.
     func followRollout(from initialReport: RolloutsDocument) throws -> Outcome? {
         let client = try admin.client(timeout: .seconds(10))
-        for member in initialReport.members where member.participation != .participating {
+        for member in initialReport.members where member.participation != .participating && member.isPresumedGone != true {
             let node = "\(member.name) on \(member.host)"
             // An unresponsive member may still be taking part in the rollout, so do not report it as skipped.
             printLine(
@@ -101,7 +101,7 @@ struct RolloutProgressPrinter {
         var lines = report.membersOnOutdatedRevision.map {
             "\($0.name) is behind: \($0.errors?.first ?? "not yet updated")"
         }
-        for member in report.members {
+        for member in report.members where member.isPresumedGone != true {
             if member.participation == .unresponsive {
                 lines.append(
                     "\(member.name) on \(member.host) was not reached; it keeps its configuration until it is back"
@@ -110,6 +110,9 @@ struct RolloutProgressPrinter {
                 lines.append("\(member.name) has not stored the change: \(member.storageError ?? "still writing")")
             }
         }
+        lines += UnreachableMembers.presumedGoneWarnings(
+            for: report.members.filter { $0.isPresumedGone == true }.map { .init(name: $0.name) }
+        )
         for line in lines { Console.printError(TextSanitizer.sanitize(line)) }
     }
 

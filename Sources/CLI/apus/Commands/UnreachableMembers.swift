@@ -1,4 +1,5 @@
 import Control
+import Gossip
 import Terminal
 
 /// The cluster members that a backend override, such as a drain, cannot currently reach, according to the queried node.
@@ -51,16 +52,18 @@ struct UnreachableMembers: Equatable {
                 "\(status.name) is not a cluster member now: it is starting or has a name conflict (see its log)"
             return
         }
+        let liveCount: Int = members.count { $0.presence == .live }
         for member in members {
-            switch member.state {
-            case .dead:
-                let one = Member(name: member.name, unreachableSeconds: member.unreachableSeconds)
-                if member.isPresumedGone { presumedGone.append(one) } else { recentlyLost.append(one) }
-            case .suspect: suspectedMemberNames.append(member.name)
-            case .alive:
-                if Self.isPossiblyUnreachable(member, clusterSize: members.count, secondsSinceOverride: seconds) {
+            let entry: Member = Member(name: member.name, unreachableSeconds: member.unreachableSeconds)
+            switch member.presence {
+            case .live:
+                if member.state == .suspect
+                    || Self.isPossiblyUnreachable(member, clusterSize: liveCount, secondsSinceOverride: seconds)
+                {
                     suspectedMemberNames.append(member.name)
                 }
+            case .lost: recentlyLost.append(entry)
+            case .gone: presumedGone.append(entry)
             case .left: break
             }
         }
@@ -69,7 +72,7 @@ struct UnreachableMembers: Equatable {
         guard cluster.isCutOffFromRemoteSeeds == true, members.count == 1 else { return }
         // The node has reached no other member since it started.
         let others = Member(name: nil, unreachableSeconds: status.uptimeSeconds)
-        if status.uptimeSeconds < MemberReport.secondsUntilPresumedGone {
+        if status.uptimeSeconds < MemberPresence.lostPeriod / .seconds(1) {
             recentlyLost.append(others)
         } else {
             presumedGone.append(others)
@@ -105,10 +108,10 @@ struct UnreachableMembers: Equatable {
     }
 
     /// The warning that lists members which were not notified and are presumed to be permanently down.
-    var presumedGoneWarnings: [String] {
-        presumedGone.isEmpty
-            ? []
-            : ["not notified, presumed gone: \(Self.describe(presumedGone)). \(Self.recoveryAdvice(for: presumedGone))"]
+    var presumedGoneWarnings: [String] { Self.presumedGoneWarnings(for: presumedGone) }
+
+    static func presumedGoneWarnings(for members: [Member]) -> [String] {
+        members.isEmpty ? [] : ["not notified, presumed gone: \(describe(members)). \(recoveryAdvice(for: members))"]
     }
 
     /// The reason a drain cannot be confirmed cluster-wide, if any.

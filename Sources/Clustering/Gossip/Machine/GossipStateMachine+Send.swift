@@ -90,17 +90,18 @@ extension GossipStateMachine {
 
     /// The live members and the dead ones, which may be alive across a partition.
     ///
-    /// A random subset if there are many.
+    /// If there are many, a random subset in which the live members come first.
     private mutating func broadcastTargetMemberSlots() -> [Int] {
         var targets = memberTable.liveMemberSlots
-        if memberTable.count > targets.count + 1 {
+        let max = max(settings.maxFullMeshMembers, 1)
+        let certain: Int = targets.count < max ? targets.count : 0
+        if targets.count < max, memberTable.count > targets.count + 1 {
             for slot in memberTable.slotsSortedByMemberName where slot > 0 && memberTable.entries[slot].state == .dead {
                 targets.append(slot)
             }
         }
-        let max = max(settings.maxFullMeshMembers, 1)
         guard targets.count > max else { return targets }
-        for index in 0..<max { targets.swapAt(index, index + random.nextIntBelow(targets.count - index)) }
+        for index in certain..<max { targets.swapAt(index, index + random.nextIntBelow(targets.count - index)) }
         return Array(targets[..<max])
     }
 

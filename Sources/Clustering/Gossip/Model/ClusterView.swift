@@ -44,6 +44,9 @@ package struct ClusterView: Sendable, Equatable {
 
         /// Whether the member is alive or suspect.
         package var isLive: Bool { state == .alive || state == .suspect }
+
+        /// Classifies the member at this monotonic time.
+        package func presence(now: Duration) -> MemberPresence { .init(state, absence: now - (goneSince ?? now)) }
     }
 
     /// The node whose view this is.

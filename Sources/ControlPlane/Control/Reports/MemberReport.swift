@@ -1,3 +1,5 @@
+package import Gossip
+
 /// One member of the cluster as this node sees it; an element of `/v1/members`.
 package struct MemberReport: Sendable, Equatable, JSONFieldCodable {
     package var name = ""
@@ -111,16 +113,15 @@ struct MembersDocument: Codable {
 }
 
 extension MemberReport {
-    /// Seconds after which an unreachable member is presumed to be permanently down.
-    ///
-    /// Gossip lists dead members for a day, and commands that wait for all members must not keep failing for that long.
-    package static let secondsUntilPresumedGone: Double = 600
-
     /// The time since a dead member's last report or since it was declared dead, whichever is longer.
     package var unreachableSeconds: Double? { [secondsSinceDeparture, secondsSinceLastReport].compactMap { $0 }.max() }
 
-    /// Whether the member has been dead for long, or for a time that a node of an older release does not report.
-    package var isPresumedGone: Bool {
-        state == .dead && unreachableSeconds ?? .infinity >= Self.secondsUntilPresumedGone
+    /// Classifies the member; it counts as gone if it is dead for a time that a node of an older release does not report.
+    package var presence: MemberPresence {
+        let longest: Double = MemberPresence.lostPeriod / .seconds(1)
+        return MemberPresence(
+            MemberState.allCases.first { $0.name == state.rawValue } ?? .dead,
+            absence: .seconds(min(unreachableSeconds ?? longest, longest))
+        )
     }
 }

@@ -38,7 +38,7 @@ extension ReportFormatter {
         case .participating: member.servedRevision.map { "\($0)" } ?? "no shared revision"
         case .notConfigured: "local configuration (rollouts not enabled)"
         case .unsupported: "local configuration (rollouts require a newer release or cluster.key_file)"
-        case .unresponsive: "no response"
+        case .unresponsive: member.isPresumedGone == true ? "no response (presumed gone)" : "no response"
         }
     }
 }

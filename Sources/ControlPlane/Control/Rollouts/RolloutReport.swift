@@ -69,11 +69,14 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
         /// True if the member has not yet saved the latest rollout history to disk, and otherwise nil.
         package var hasUnsavedHistory: Bool?
         package var storageError: String?
+        /// True if the member has been dead for so long that no command fails without it, and otherwise nil.
+        package var isPresumedGone: Bool?
 
         private enum CodingKeys: String, CodingKey {
             case name, host, participation = "part", servedRevision = "serves", errors, hasUnsavedHistory = "unsaved",
                 storageError =
                 "storage_error"
+            case isPresumedGone = "presumed_gone"
         }
 
         package init(

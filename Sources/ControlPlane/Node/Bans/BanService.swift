@@ -2,6 +2,7 @@ import ApusConfiguration
 import Base
 import ClientLimits
 import Control
+import Gossip
 import HTTPWire
 import Logging
 import Routing
@@ -248,7 +249,7 @@ extension BanService: BanCommandHandler {
         -> BanPropagationResult
     {
         BanPropagationResult(
-            unreachableMembers: self.rpc.liveOrDeadPeerNames.filter { writeStatusByMember[$0] == nil },
+            unreachableMembers: self.rpc.members(.live, .lost, .gone).map(\.identity.name).filter { writeStatusByMember[$0] == nil },
             unconfirmedMembers: writeStatusByMember.compactMapValues {
                 $0.wallMilliseconds >= banExpiry ?? .max
                     ? "the ban has already expired according to the member's clock" : $0.unsavedReason

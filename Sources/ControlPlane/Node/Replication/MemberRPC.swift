@@ -27,6 +27,8 @@ final class MemberRPC: Sendable {
         var handlers: [Topic: @Sendable ([UInt8]) -> [UInt8]?] = [:]
         var cluster: ClusterService?
         var view: ClusterView?
+        /// The members that were unready when they were last seen not draining.
+        var unready: Set<MemberIdentity> = []
     }
 
     private let configuredNodeName: String
@@ -39,7 +41,14 @@ final class MemberRPC: Sendable {
 
     func setCluster(_ cluster: ClusterService) { self.state.withLockedValue { $0.cluster = cluster } }
 
-    func updateMembers(from view: ClusterView) { self.state.withLockedValue { $0.view = view } }
+    func updateMembers(from view: ClusterView) {
+        self.state.withLockedValue { state in
+            let unready: [ClusterView.Member] = view.members.filter {
+                $0.metadata.isDraining ? state.unready.contains($0.identity) : !$0.metadata.isReady
+            }
+            (state.view, state.unready) = (view, Set(unready.map(\.identity)))
+        }
+    }
 
     /// Releases the cluster and the handlers to break their reference cycles.
     func shutDown() { self.state.withLockedValue { $0 = State() } }
@@ -62,8 +71,24 @@ final class MemberRPC: Sendable {
         return view.liveMembers.filter { $0.identity.name != view.localIdentity.name }
     }
 
-    /// The members that are considered dead, which may still serve clients behind a partition.
-    var deadMembers: [ClusterView.Member] { self.allMembers.filter { $0.state == .dead } }
+    /// The other members with one of these presences, sorted by name.
+    func members(_ presences: MemberPresence...) -> [ClusterView.Member] {
+        let (name, now): (String, Duration) = (self.localNodeName, StatisticsSampler.now)
+        return self.allMembers.filter { $0.identity.name != name && presences.contains($0.presence(now: now)) }
+    }
+
+    /// The hosts of the members that left in good health, by member name.
+    ///
+    /// A member that was unready before its drain may have been stopped for failing probes, and one whose host has a lost
+    /// member may hide a crash.
+    var hostsByDepartedMember: [String: String] {
+        let unready: Set<MemberIdentity> = self.state.withLockedValue { $0.unready }
+        let lostHosts: Set<String> = Set(self.members(.lost).map(\.metadata.host))
+        let departed: [ClusterView.Member] = self.members(.left).filter {
+            !unready.contains($0.identity) && !lostHosts.contains($0.metadata.host)
+        }
+        return Dictionary(departed.map { ($0.identity.name, $0.metadata.host) }) { $1 }
+    }
 
     /// The hosts of all members that have not left, including this node, by member name.
     var hostsByMember: [String: String] {
@@ -83,14 +108,6 @@ final class MemberRPC: Sendable {
     /// Returns the names of the live members that did not respond.
     func unresponsiveMembers(excluding responders: some Sequence<String>) -> [String] {
         Set(self.liveMembers.map(\.identity.name)).subtracting(responders).sorted()
-    }
-
-    /// The sorted names of the other members that may be serving, including those that are considered dead.
-    var liveOrDeadPeerNames: [String] {
-        guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
-        return view.members.filter { $0.state != .left && $0.identity.name != view.localIdentity.name }.map(
-            \.identity.name
-        )
     }
 
     // MARK: Requests

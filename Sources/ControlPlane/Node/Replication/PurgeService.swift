@@ -57,7 +57,7 @@ final class PurgeService: Service {
             }
             // The last requests may have purged, and only this node knows.
             let count: UInt64 = self.state.withLockedValue { $0.machine.localCount }
-            let dead: [String] = self.rpc.deadMembers.map(\.identity.name)
+            let dead: [String] = self.rpc.members(.lost, .gone).map(\.identity.name)
             _ = await self.waitForMembers(count: count, except: dead, timeout: Self.shutdownTimeout)
             group.cancelAll()
         }
@@ -69,14 +69,12 @@ final class PurgeService: Service {
         let count: UInt64 = self.publish(keys, from: .admin)
         var report: PurgeReport = PurgeReport()
         guard let status = await cluster?.report() else { return report }
-        let gone: [String] = status.members.map { MemberReport($0) }.filter(\.isPresumedGone).map(\.name)
+        let gone: [String] = self.rpc.members(.gone).map(\.identity.name)
         let missing: [String] = await self.waitForMembers(count: count, except: gone, timeout: Self.confirmationTimeout)
         // A member that has returned in the meantime is no longer exempt.
-        var exempt: [String] = self.rpc.deadMembers.map(\.identity.name).filter {
-            gone.contains($0) && missing.contains($0)
-        }
+        var exempt: [String] = self.rpc.members(.gone).map(\.identity.name).filter(missing.contains)
         report.notReached = missing.filter { !exempt.contains($0) }
-        let isNew: Bool = .now - self.start < .seconds(MemberReport.secondsUntilPresumedGone)
+        let isNew: Bool = .now - self.start < MemberPresence.lostPeriod
         if !status.members.contains(where: \.isLocal) || status.mayHaveUnknownMembers && isNew {
             report.notReached.append(PurgeReport.unknownMembers)
         } else if status.mayHaveUnknownMembers {

@@ -164,10 +164,12 @@ final class RolloutService: Service {
             await self.syncHistory(with: nil, leader: name),
             self.stateMachine.withLockedValue { ($0.history, $0.validatedStepCount) }
         )
+        let hostsByDepartedNode: [String: String] = self.rpc.hostsByDepartedMember
         self.updateState {
             $0.advanceRollout(
                 statuses,
                 hostsByLiveNode: hostsByLiveNode,
+                hostsByDepartedNode: hostsByDepartedNode,
                 now: Self.now,
                 unixMilliseconds: WallClock.unixMilliseconds
             )
@@ -257,7 +259,8 @@ final class RolloutService: Service {
 extension RolloutService: RolloutCommandHandler {
     func report() async -> RolloutsDocument {
         let (statuses, able) = (await self.syncHistory(with: nil), Set(self.rpc.membersWithEncryptedRPC))
-        let dead = self.rpc.deadMembers
+        let dead = self.rpc.members(.lost, .gone)
+        let gone: Set<String> = Set(self.rpc.members(.gone).map(\.identity.name))
         let all =
             (self.rpc.liveMembers + dead).map { ($0.identity.name, $0.metadata.host) } + [
                 (self.rpc.localNodeName, self.agent.hostName)
@@ -265,7 +268,10 @@ extension RolloutService: RolloutCommandHandler {
         let members = all.sorted { $0.0 < $1.0 }.map { name, host -> RolloutsDocument.Member in
             guard let status = statuses[name] else {
                 let isSilent = able.contains(name) || dead.contains { $0.identity.name == name }
-                return .init(name: name, host: host, participation: isSilent ? .unresponsive : .unsupported)
+                var member: RolloutsDocument.Member =
+                    .init(name: name, host: host, participation: isSilent ? .unresponsive : .unsupported)
+                member.isPresumedGone = gone.contains(name) ? true : nil
+                return member
             }
             let errors = status.servedRevision == self.history.desiredRevision(forHost: host) ? nil : status.errors
             return .init(
