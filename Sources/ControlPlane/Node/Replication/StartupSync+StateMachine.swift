@@ -10,12 +10,15 @@ struct SyncStatus: BinaryPackable, Sendable, Equatable {
     var isSynced: Bool = false
     /// See ``SeedSearch/hasFoundAll``.
     var hasFoundAllSeeds: Bool = false
+    /// See ``SeedSearch/hasSilentSeeds``.
+    var hasSilentSeeds: Bool = false
     /// A hash of the live members, including the node itself.
     var membersHash: UInt64 = 0
 
     mutating func pack(_ packer: inout BinaryPacker) {
         packer.packBool(&self.isSynced)
         packer.packBool(&self.hasFoundAllSeeds)
+        packer.packBool(&self.hasSilentSeeds)
         packer.packInteger(&self.membersHash)
     }
 }
@@ -78,12 +81,18 @@ struct StartupSyncStateMachine: Sendable {
 
     func status(_ input: Input) -> SyncStatus {
         // A node that founded the cluster has its state, unless a seed or a new member may know more.
-        let isFounder: Bool = self.hasCopied && !input.seeds.hasSilentSeeds && self.uncopied(input).isEmpty
+        let isFounder: Bool = self.hasCopied && !self.hasSilentSeeds(input) && self.uncopied(input).isEmpty
         return SyncStatus(
             isSynced: self.isFinal || isFounder,
             hasFoundAllSeeds: input.seeds.hasFoundAll,
+            hasSilentSeeds: input.seeds.hasSilentSeeds,
             membersHash: input.membersHash
         )
+    }
+
+    /// Whether a seed of this node or of another starting member may hide the cluster.
+    func hasSilentSeeds(_ input: Input) -> Bool {
+        input.seeds.hasSilentSeeds || self.peers.values.contains { $0.status?.hasSilentSeeds == true }
     }
 
     /// Returns the members to query for their status now, ready ones first.
@@ -156,7 +165,7 @@ struct StartupSyncStateMachine: Sendable {
     ///
     /// A node without members cannot tell, because the cluster may yet contact it.
     private func hasMetEveryone(_ input: Input) -> Bool {
-        let expected: SyncStatus = SyncStatus(isSynced: false, hasFoundAllSeeds: true, membersHash: input.membersHash)
+        let expected: SyncStatus = SyncStatus(hasFoundAllSeeds: true, membersHash: input.membersHash)
         return input.seeds.hasFoundAll && !input.members.isEmpty
             && input.members.allSatisfy { self.peers[$0.identity]?.status == expected }
     }

@@ -62,13 +62,16 @@ final class StartupSync: Sendable {
         await withDiscardingTaskGroup { group in
             var nextSearch: ContinuousClock.Instant = .now
             var retryDelay: Duration = Self.retryDelays.lowerBound
+            var hasSeenMembers: Bool = false
             while !self.state.withLockedValue({ $0.machine.isFinal }) {
                 let input: StartupSyncStateMachine.Input = self.input(seeds: await self.cluster.seedSearch())
                 let isStarting: Bool = self.state.withLockedValue { !$0.machine.hasCopied }
+                hasSeenMembers = hasSeenMembers || !input.members.isEmpty
                 var delay: Duration = isStarting ? Self.pollIntervals.starting : Self.pollIntervals.serving
                 if let source = self.state.withLockedValue({ $0.machine.source(input) }) {
                     if await self.copyAll(from: source, input) {
-                        if isStarting { self.logResult(source, seeds: input.seeds) }
+                        // The cluster service logs that a node without members is alone.
+                        if isStarting, hasSeenMembers { self.logResult(source, input) }
                         continue
                     }
                     (delay, retryDelay) = (retryDelay, min(retryDelay * 2, Self.retryDelays.upperBound))
@@ -133,13 +136,14 @@ final class StartupSync: Sendable {
         return (holders.isEmpty ? [substitute].compactMap(\.self) : holders).map(\.identity.name)
     }
 
-    private func logResult(_ source: StartupSyncStateMachine.Source, seeds: SeedSearch) {
-        switch source {
-        case .synced(let member): self.logger.info("copied the cluster's state", metadata: ["member": "\(member.name)"])
-        // The cluster service logs that a node without members is alone.
-        case .all(let members) where seeds.hasSilentSeeds && !members.isEmpty:
-            self.logger.notice("not all seeds have responded; starting with the state of the members found so far")
-        case .all: break
+    private func logResult(_ source: StartupSyncStateMachine.Source, _ input: StartupSyncStateMachine.Input) {
+        if case .synced(let member) = source {
+            self.logger.info("copied the cluster's state", metadata: ["member": "\(member.name)"])
+        } else if self.state.withLockedValue({ $0.machine.hasSilentSeeds(input) }) {
+            self.logger.warning(
+                "not all seeds have responded; starting with the state of the members found so far",
+                metadata: ["remedy": "check the addresses in cluster.join; see apus status"]
+            )
         }
     }
 }
