@@ -375,10 +375,11 @@ let package = Package(
             name: "NodeTests",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Auth", "Base", "Control", "Cryptography", "EventLoops", "Harness", "Node",
-                    "Proxy", "Routing", "Statistics", "Systemd", "TestSupport", "TestTraits",
+                    "ApusConfiguration", "Auth", "Base", "Certificates", "Cluster", "Control", "Cryptography",
+                    "EventLoops", "Gossip", "Harness", "Node", "Proxy", "Rollouts", "Routing", "Statistics", "Systemd",
+                    "TestSupport", "TestTraits",
                 ],
-                and: nio
+                and: nio + logging
             )
         ),
         .testTarget(

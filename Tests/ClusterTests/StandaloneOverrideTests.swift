@@ -15,7 +15,13 @@ struct StandaloneOverrideTests {
         -> TestNode
     {
         let clock = self.clock
-        let node = try TestNode(name, isAlone: true, stateDirectory: directory, adopting: files, wallClock: { clock.value })
+        let node = try TestNode(
+            name,
+            isAlone: true,
+            stateDirectory: directory,
+            adopting: files,
+            wallClock: { clock.value }
+        )
         await node.service.startStandalone()
         return node
     }

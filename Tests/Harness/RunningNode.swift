@@ -28,25 +28,31 @@ struct RunningNode: Sendable {
     fileprivate init(
         _ configuration: Configuration,
         hosts: HostsFile? = nil,
-        containers: @escaping ContainerConfigurationSource = Node.emptyContainerUpdates
+        containers: @escaping ContainerConfigurationSource = Node.emptyContainerUpdates,
+        rollouts: RolloutConfigurationLoader.LoadFunction? = nil
     ) throws {
         // A restarted node needs the ports and the directory lock that its predecessor released.
         ProcessSpawner.waitForPendingSpawn()
         let warnings = Monitor<[String]>([])
         self.warnings = warnings
-        let logger = Logger(label: "test") { _ in RecordingWarningHandler(warnings) }
+        var logger = Logger(label: "test") { _ in RecordingWarningHandler(warnings) }
+        if rollouts != nil { logger.logLevel = .notice }
+        let directory = StateDirectory(configuration, instance: nil, logger: logger)
+        let shared = rollouts.map { RolloutConfigurationLoader(configuration, instance: nil, load: $0) }
         let file = Monitor<Configuration?>(configuration)
         self.file = file
         let didReadOnBlockingThread = Monitor<Bool?>(nil)
         self.didReadOnBlockingThread = didReadOnBlockingThread
         node = try Node(
-            configuration: configuration,
+            configuration: shared?.initialConfiguration ?? configuration,
             instance: nil,
-            directory: StateDirectory(configuration, instance: nil, logger: logger),
+            directory: directory,
             logger: logger,
             lookingUp: hosts,
             watching: containers,
+            sharing: shared,
             reading: { () throws(InvalidConfigurationError) in
+                if let shared { return try shared.configurationForReload() }
                 let isTask = withUnsafeCurrentTask { $0 != nil }
                 didReadOnBlockingThread.update { $0 = !isTask && MultiThreadedEventLoopGroup.currentEventLoop == nil }
                 guard let configuration = file.now else {
@@ -64,6 +70,14 @@ struct RunningNode: Sendable {
         let running = try RunningNode(configuration, hosts: hosts)
         Task { await running.run() }
         try await running.untilListening(configuration.listeners.count)
+        return running
+    }
+
+    /// Starts a node that takes part in rollouts, as `apus run` does; its ``warnings`` include notices.
+    static func start(loading load: @escaping RolloutConfigurationLoader.LoadFunction) async throws -> RunningNode {
+        let running = try RunningNode(try load(nil, LocalMachineInfo()), rollouts: load)
+        Task { await running.run() }
+        try await running.untilListening(1)
         return running
     }
 

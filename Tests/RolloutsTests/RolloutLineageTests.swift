@@ -92,7 +92,8 @@ import Testing
         var packer = BinaryPacker([], isDecoding: false)
         checkpoint.history.pack(&packer)
         packer.packOptional(&checkpoint.servedRevision)
-        let file = Array("apus rollouts 1\n".utf8) + packer.bytes + ConfigurationBundle.contentHash(of: packer.bytes).utf8
+        let file =
+            Array("apus rollouts 1\n".utf8) + packer.bytes + ConfigurationBundle.contentHash(of: packer.bytes).utf8
         checkpoint.history = try self.relayedByOlderRelease(checkpoint.history)
         #expect(RolloutCheckpoint(encodedFile: file) == checkpoint)
     }

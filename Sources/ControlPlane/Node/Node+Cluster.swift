@@ -31,7 +31,8 @@ extension Node {
             ClusterMembershipMarkerFile(in: self.configuration.node.stateDirectory)
         }
 
-        init(_ configuration: Configuration, name: String, instance: Int?, directory: StateDirectory, _ logger: Logger) {
+        init(_ configuration: Configuration, name: String, instance: Int?, directory: StateDirectory, _ logger: Logger)
+        {
             self.directory = directory
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
             self.ingressController = Node.ingressController(for: configuration)

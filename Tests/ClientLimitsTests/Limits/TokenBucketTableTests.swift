@@ -26,6 +26,28 @@ import Testing
         #expect(self.drain(table, 0, at: self.now) == 5 && self.drain(table, 0, at: self.now) == 0)
     }
 
+    @Test func a_starting_node_copies_all_pages_and_is_charged_once() {
+        let (source, copy, count) = (TokenBucketTable(), TokenBucketTable(), 10_000)
+        for key in 1...count {
+            source.chargeRemoteUsage(refillNanoseconds: 200_000_000, key: self.hash(key), now: self.now)
+        }
+        _ = source.takeTokenOrDelay(from: self.bucket, key: self.hash(1), now: self.now)
+        // The two nodes' clocks are unrelated, and a failed sync is repeated.
+        for _ in 0..<2 {
+            var next: TokenBucketPage? = TokenBucketPage()
+            while let request = next {
+                let page = source.page(after: request, now: self.now)
+                copy.merge(page, now: 7)
+                next = page.nextRequest
+            }
+        }
+        for (key, usage) in source.takeUnreportedUsage(atMost: 64, now: self.now) {
+            copy.chargeRemoteUsage(refillNanoseconds: usage, key: key, now: 7)
+        }
+        #expect(self.drain(copy, self.hash(1), at: 7) == 2)
+        #expect((2...count).allSatisfy { self.drain(copy, self.hash($0), at: 7) == 3 })
+    }
+
     @Test func a_limited_key_is_not_evicted_by_many_others() {
         let table = TokenBucketTable(setCount: 16)
         let greedy = (0..<32).map { self.hash($0) }

@@ -24,7 +24,8 @@ struct RolloutProgressPrinter {
     /// Follows the rollout and returns its outcome, or nil if another rollout superseded it.
     func followRollout(from initialReport: RolloutsDocument) throws -> Outcome? {
         let client = try admin.client(timeout: .seconds(10))
-        for member in initialReport.members where member.participation != .participating && member.isPresumedGone != true {
+        for member in initialReport.members
+        where member.participation != .participating && member.isPresumedGone != true {
             let node = "\(member.name) on \(member.host)"
             // An unresponsive member may still be taking part in the rollout, so do not report it as skipped.
             printLine(

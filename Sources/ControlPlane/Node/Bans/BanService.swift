@@ -249,7 +249,9 @@ extension BanService: BanCommandHandler {
         -> BanPropagationResult
     {
         BanPropagationResult(
-            unreachableMembers: self.rpc.members(.live, .lost, .gone).map(\.identity.name).filter { writeStatusByMember[$0] == nil },
+            unreachableMembers: self.rpc.members(.live, .lost, .gone).map(\.identity.name).filter {
+                writeStatusByMember[$0] == nil
+            },
             unconfirmedMembers: writeStatusByMember.compactMapValues {
                 $0.wallMilliseconds >= banExpiry ?? .max
                     ? "the ban has already expired according to the member's clock" : $0.unsavedReason

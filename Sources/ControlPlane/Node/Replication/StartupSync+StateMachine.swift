@@ -134,7 +134,9 @@ struct StartupSyncStateMachine: Sendable {
                     || $0.epoch + Self.olderReleaseMinAgeMilliseconds < input.local.epoch
             }
         }
-        func rank(_ member: MemberIdentity) -> (Int, UInt64) { (self.peers[member]?.failedCopyCount ?? 0, member.epoch) }
+        func rank(_ member: MemberIdentity) -> (Int, UInt64) {
+            (self.peers[member]?.failedCopyCount ?? 0, member.epoch)
+        }
         if let best = synced.min(by: { rank($0) < rank($1) }) { return .synced(best) }
         guard members.allSatisfy({ $0.isOlderRelease || self.peers[$0.identity]?.status != nil }),
             !self.hasCopied || !members.isEmpty, isSearchOver || self.hasMetEveryone(input)

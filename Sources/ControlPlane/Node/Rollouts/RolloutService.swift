@@ -129,7 +129,9 @@ final class RolloutService: Service {
     /// Applies the history that the node has after the startup sync.
     func finishStartup() {
         let hosts: Set<String> = Set(self.hostsByLiveNode.values)
-        self.updateState { $0.abandonInterruptedRollout(liveHosts: hosts, unixMilliseconds: WallClock.unixMilliseconds) }
+        self.updateState {
+            $0.abandonInterruptedRollout(liveHosts: hosts, unixMilliseconds: WallClock.unixMilliseconds)
+        }
         self.agent.markHistorySynced()
     }
 

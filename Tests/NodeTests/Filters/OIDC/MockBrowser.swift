@@ -8,6 +8,7 @@ final class MockBrowser {
     /// The cookies in the order received.
     var cookies: [(name: String, value: String)] = []
     var host = "a.example"
+    var listener = "web"
     let provider: MockOIDCProvider
     let node: RunningNode
 
@@ -40,7 +41,7 @@ final class MockBrowser {
             ["\(method) \(target) HTTP/1.1", "Host: \(self.host)", "Sec-Fetch-Mode: \(mode)"]
             + (self.cookies.isEmpty ? [] : ["Cookie: \(self.cookieHeader)"]) + headers
             + (method == "POST" ? ["Content-Length: 3"] : [])
-        let client = try (node ?? self.node).client()
+        let client = try Client((node ?? self.node).endpoint(self.listener))
         defer { client.close() }
         let response: Message
         do {
