@@ -293,7 +293,7 @@ final class RolloutAgent: Sendable {
     }
 
     private func updateReadiness(targetRevision: ConfigurationRevision?) {
-        guard let syncedAt = self.state.withLockedValue({ $0.syncedAt }) else { return }
+        guard self.participatesInRollouts, let syncedAt = self.state.withLockedValue({ $0.syncedAt }) else { return }
         let status = self.status
         let usesStoredRevision = status.servedRevision != nil && .now - syncedAt > Self.startupRevisionSyncTimeout
         let served =
