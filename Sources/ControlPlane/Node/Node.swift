@@ -295,7 +295,7 @@ package final class Node: Sendable {
         return HealthServer(
             endpoint: health.address ?? .ip("0.0.0.0", port: 0),
             inherited: sockets,
-            waitForSiblings: { try await readiness.waitUntilSiblingInstancesKnown() },
+            waitForSiblings: { if !sockets.isEmpty { try await readiness.waitUntilSiblingInstancesKnown() } },
             shouldAccept: { sockets.isEmpty || hostCoordinator.shouldAcceptProbes },
             onProbe: { hostCoordinator.recordProbe(from: $0, isSocketShared: !sockets.isEmpty) },
             sources: adminHandlers,
