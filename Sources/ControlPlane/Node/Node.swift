@@ -30,7 +30,6 @@ package final class Node: Sendable {
     /// The cluster service, which is a cluster of one if the configuration has no `cluster` section.
     private let cluster: ClusterService
     private let backendOverrideCleanup: OverrideSweeper
-    private let healthAdminAndMetricsServers: [any Service]
     private let auxiliaryClusterServices: AuxiliaryClusterServices
     private let containerService: ContainerLabelSyncService
     private let ingressService: KubernetesSyncService?
@@ -65,7 +64,6 @@ package final class Node: Sendable {
             .failingConfigurationLoader
     ) throws {
         self.name = Self.nodeName(configuredName: configuration.node.name, instanceNumber: instance)
-        self.directory = directory
         let logger = logger.withNodeMetadata(node: self.name)
         let inherited = try InheritedSockets.takeFromSystemd()
         let merged = MergedConfiguration(configuration.assigningInheritedSockets(inherited), first)
@@ -113,15 +111,16 @@ package final class Node: Sendable {
         )
         self.auxiliaryClusterServices = AuxiliaryClusterServices(part, parts, lists: lists)
         let host = SameHostInstanceCoordinator(part, proxy: proxy, readiness: readiness, sockets: inherited)
-        (self.hostCoordinator, self.backendOverrideCleanup) = (host, cleanup)
+        (self.hostCoordinator, self.backendOverrideCleanup, self.directory) = (host, cleanup, directory)
         let own =
             Self.makeAdminHandlers(part, parts, discovery, observer, certificates, host, clusterService: self.cluster)
         let routes = self.auxiliaryClusterServices.extendAdminHandlers(host.extendAdminHandlers(own))
         (self.adminServer, self.metricsServer) = operators.makeServers(routes, controlEventLoopGroup, logger)
         self.healthServer = try Self.makeHealthServer(part, inherited, readiness, host, routes, controlEventLoopGroup)
-        self.healthAdminAndMetricsServers = [healthServer as (any Service)?, adminServer, metricsServer].compactMap(
-            \.self
-        )
+    }
+
+    private var healthAdminAndMetricsServers: [any Service] {
+        [self.healthServer as (any Service)?, self.adminServer, self.metricsServer].compactMap(\.self)
     }
 
     private static func makeProxy(

@@ -92,9 +92,7 @@ final class TestNode: Sendable {
             gossipInterval: interval,
             stateDirectory: stateDirectory
         )
-        settings.adoptedFiles = adoptedFiles
-        settings.gossip = gossip
-        settings.seedLookupOptions = lookup
+        (settings.adoptedFiles, settings.gossip, settings.seedLookupOptions) = (adoptedFiles, gossip, lookup)
         var hooks = ClusterHooks()
         let (observed, load, healthReports) = (self.observed, self.load, self.healthReports)
         hooks.onViewChanged = { view in observed.change { $0.views.append(view) } }

@@ -16,86 +16,86 @@ struct SharedStateMatrixTests {
 
     @Test("a node has every kind of state when it becomes ready", .serialized, arguments: Event.allCases)
     func matrix(event: Event) async throws {
-        try await HostGroup.run { group in
-            let first = try await group.start("first")
+        try await TestFleet.run { fleet in
+            let first = try await fleet.start("first")
             try await first.node.untilReady()
-            let state = try await group.probe.changeAll(round: 1, at: first)
+            let state = try await fleet.probe.changeAll(round: 1, at: first)
             switch event {
-            case .burstOfJoiners: try await self.burst(group, first, state)
-            case .allHostsReplaced: try await self.replaceAll(group, first, state)
-            case .newName: try await self.rename(group, first, state)
-            case .staleDisk: try await self.returnWithStaleDisk(group, first, state)
-            case .clonedImage: try await self.clone(group, first)
-            case .fullRestart: try await self.restartAll(group, first, state)
+            case .burstOfJoiners: try await self.burst(fleet, first, state)
+            case .allHostsReplaced: try await self.replaceAll(fleet, first, state)
+            case .newName: try await self.rename(fleet, first, state)
+            case .staleDisk: try await self.returnWithStaleDisk(fleet, first, state)
+            case .clonedImage: try await self.clone(fleet, first)
+            case .fullRestart: try await self.restartAll(fleet, first, state)
             }
         }
     }
 
     /// The first two joiners find only each other, until the third connects them to the cluster.
-    private func burst(_ group: HostGroup, _ first: TestHost, _ state: StateProbe.State) async throws {
+    private func burst(_ fleet: TestFleet, _ first: TestHost, _ state: StateProbe.State) async throws {
         let silent = try Backend { $0.waitForEnd() }
         defer { silent.stop() }
-        let one = try await group.start("one", seeds: [silent.address])
-        let two = try await group.start("two", seeds: [one.address])
-        async let early: Void = group.probe.expect(state, at: [one, two])
-        let three = try await group.start("three", seeds: [two.address, first.address])
-        try await group.probe.expect(state, at: [three])
+        let one = try await fleet.start("one", seeds: [silent.address])
+        let two = try await fleet.start("two", seeds: [one.address])
+        async let early: Void = fleet.probe.expect(state, at: [one, two])
+        let three = try await fleet.start("three", seeds: [two.address, first.address])
+        try await fleet.probe.expect(state, at: [three])
         try await early
     }
 
-    private func replaceAll(_ group: HostGroup, _ first: TestHost, _ state: StateProbe.State) async throws {
+    private func replaceAll(_ fleet: TestFleet, _ first: TestHost, _ state: StateProbe.State) async throws {
         var old = first
         for name in ["second", "third"] {
-            let new = try await group.start(name, seeds: [old.address])
-            try await group.probe.expect(state, at: [new])
+            let new = try await fleet.start(name, seeds: [old.address])
+            try await fleet.probe.expect(state, at: [new])
             try await old.stop()
             old = new
         }
     }
 
     /// The second round lifts what the first has set, and the first name's files must not bring it back.
-    private func rename(_ group: HostGroup, _ first: TestHost, _ state: StateProbe.State) async throws {
+    private func rename(_ fleet: TestFleet, _ first: TestHost, _ state: StateProbe.State) async throws {
         try await first.stop()
-        let second = try await group.start("second", directory: first.directory)
-        try await group.probe.expect(state.stored, at: [second])
-        let later = try await group.probe.changeAll(round: 2, at: second)
+        let second = try await fleet.start("second", directory: first.directory)
+        try await fleet.probe.expect(state.stored, at: [second])
+        let later = try await fleet.probe.changeAll(round: 2, at: second)
         try await second.stop()
-        try await group.probe.expect(later.stored, at: [try await group.start("third", directory: first.directory)])
+        try await fleet.probe.expect(later.stored, at: [try await fleet.start("third", directory: first.directory)])
     }
 
-    private func returnWithStaleDisk(_ group: HostGroup, _ first: TestHost, _ state: StateProbe.State) async throws {
-        let serving = try await group.start("serving", seeds: [first.address])
-        try await group.probe.expect(state, at: [serving])
+    private func returnWithStaleDisk(_ fleet: TestFleet, _ first: TestHost, _ state: StateProbe.State) async throws {
+        let serving = try await fleet.start("serving", seeds: [first.address])
+        try await fleet.probe.expect(state, at: [serving])
         try await first.stop()
-        let later = try await group.probe.changeAll(round: 2, at: serving)
-        let returned = try await group.start("first", seeds: [serving.address], directory: first.directory)
-        try await group.probe.expect(later, at: [returned])
-        try await group.probe.expect(later, at: [serving])
+        let later = try await fleet.probe.changeAll(round: 2, at: serving)
+        let returned = try await fleet.start("first", seeds: [serving.address], directory: first.directory)
+        try await fleet.probe.expect(later, at: [returned])
+        try await fleet.probe.expect(later, at: [serving])
     }
 
-    private func clone(_ group: HostGroup, _ first: TestHost) async throws {
+    private func clone(_ fleet: TestFleet, _ first: TestHost) async throws {
         try await first.stop()
-        let images = [group.makePath(), group.makePath()]
+        let images = [fleet.makePath(), fleet.makePath()]
         for image in images { try FileManager.default.copyItem(atPath: first.directory, toPath: image) }
-        let original = try await group.start("first", directory: first.directory)
+        let original = try await fleet.start("first", directory: first.directory)
         try await original.node.untilReady()
-        let later = try await group.probe.changeAll(round: 2, at: original)
-        let renamed = try await group.start("clone", seeds: [original.address], directory: images[0])
-        try await group.probe.expect(later, at: [renamed])
-        let namesake = try await group.start("clone", seeds: [original.address], directory: images[1])
-        try await group.probe.expect(later, at: [namesake])
-        try await group.probe.expect(later, at: [original])
+        let later = try await fleet.probe.changeAll(round: 2, at: original)
+        let renamed = try await fleet.start("clone", seeds: [original.address], directory: images[0])
+        try await fleet.probe.expect(later, at: [renamed])
+        let namesake = try await fleet.start("clone", seeds: [original.address], directory: images[1])
+        try await fleet.probe.expect(later, at: [namesake])
+        try await fleet.probe.expect(later, at: [original])
     }
 
-    private func restartAll(_ group: HostGroup, _ first: TestHost, _ state: StateProbe.State) async throws {
-        let second = try await group.start("second", seeds: [first.address])
-        try await group.probe.expect(state, at: [second])
+    private func restartAll(_ fleet: TestFleet, _ first: TestHost, _ state: StateProbe.State) async throws {
+        let second = try await fleet.start("second", seeds: [first.address])
+        try await fleet.probe.expect(state, at: [second])
         for host in [second, first] { try await host.stop() }
         // The node that only copied the state starts first, and alone.
-        let alone = try await group.start("second", directory: second.directory)
-        try await group.probe.expect(state.stored, at: [alone])
-        let other = try await group.start("first", seeds: [alone.address], directory: first.directory)
-        try await group.probe.expect(state.stored, at: [other])
+        let alone = try await fleet.start("second", directory: second.directory)
+        try await fleet.probe.expect(state.stored, at: [alone])
+        let other = try await fleet.start("first", seeds: [alone.address], directory: first.directory)
+        try await fleet.probe.expect(state.stored, at: [other])
     }
 }
 

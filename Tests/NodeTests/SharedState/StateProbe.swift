@@ -17,7 +17,7 @@ final class StateProbe: Sendable {
     /// What clients and operators see of each kind.
     typealias State = [SharedStateKind: String]
 
-    let group = Monitor<HostGroup?>(nil)
+    let fleet = Monitor<TestFleet?>(nil)
     private let root: Harness.PrivateDirectory
     private let backends: StickyBackends
     private let site: OIDCTestSite
@@ -46,7 +46,7 @@ final class StateProbe: Sendable {
     func end() {
         for backend in self.backends.backends + [self.unreachableCA, self.listServer] { backend.stop() }
         self.site.end()
-        self.group.update { $0 = nil }
+        self.fleet.update { $0 = nil }
     }
 
     private var caURL: String { "https://\(self.unreachableCA.address)/dir" }
@@ -237,7 +237,7 @@ final class StateProbe: Sendable {
 
     /// Lets a host with a new certificate on its disk join for a while, and returns that certificate's expiry.
     private func issueCertificate(round: Int, at host: TestHost) async throws -> String {
-        let group = try #require(self.group.now)
+        let fleet = try #require(self.fleet.now)
         let (key, expiry) = (try #require(P256SigningKey.generate()), self.startedAt + (90 + round) * 86_400)
         let pem = try #require(
             SelfSignedCertificate.makePEM(names: ["a.example"], key: key, validity: self.startedAt...expiry)
@@ -249,10 +249,10 @@ final class StateProbe: Sendable {
             tieBreaker: 0,
             text: String(decoding: CanonicalJSON.encode(certificate), as: UTF8.self)
         )
-        let (name, directory) = ("issuer-\(round)", group.makePath())
+        let (name, directory) = ("issuer-\(round)", fleet.makePath())
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
         try #require(CertificateStateFile(in: directory, nodeName: name).write(.init(records: [record])) == nil)
-        let issuer = try await group.start(name, seeds: [host.address], directory: directory)
+        let issuer = try await fleet.start(name, seeds: [host.address], directory: directory)
         try await self.until("the certificate") { try await self.observe(.certificates, at: host) == "\(expiry)" }
         try await issuer.stop()
         try await host.node.untilMembers("the issuer to leave") {

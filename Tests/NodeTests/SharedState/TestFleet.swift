@@ -38,7 +38,7 @@ struct DiskEnvironment: ConfigurationEnvironment {
 }
 
 /// In-process hosts that share a cluster key and take part in rollouts.
-final class HostGroup: Sendable {
+final class TestFleet: Sendable {
     let probe: StateProbe
     private let root: PrivateDirectory
     private let keyFile: String
@@ -52,19 +52,19 @@ final class HostGroup: Sendable {
     }
 
     /// Runs `body`, which may block, and then stops all hosts.
-    static func run(_ body: (HostGroup) async throws -> Void) async throws {
-        let group = try HostGroup()
-        group.probe.group.update { $0 = group }
+    static func run(_ body: (TestFleet) async throws -> Void) async throws {
+        let fleet = try TestFleet()
+        fleet.probe.fleet.update { $0 = fleet }
         await TestNodeSemaphore.nodes.enter()
         let failure: (any Error)? = await withTaskExecutorPreference(ThreadExecutor.shared) {
             var failure: (any Error)?
-            do { try await body(group) } catch { failure = error }
-            for host in group.hosts.now { try? await host.stop() }
+            do { try await body(fleet) } catch { failure = error }
+            for host in fleet.hosts.now { try? await host.stop() }
             return failure
         }
         await TestNodeSemaphore.nodes.leave()
-        group.probe.end()
-        try? FileManager.default.removeItem(atPath: group.root.path)
+        fleet.probe.end()
+        try? FileManager.default.removeItem(atPath: fleet.root.path)
         if let failure { throw failure }
     }
 
