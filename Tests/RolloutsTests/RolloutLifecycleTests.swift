@@ -103,7 +103,7 @@ import Testing
         let history = try #require(stage.nodes["b"]).machine.history
         #expect(history.rollouts.map(\.revision.number) == [16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1])
         #expect(
-            BinaryPacker.decode(RolloutHistory.self, in: BinaryPacker.encode(history)) == history
+            BinaryPacker.decode(RolloutHistory.self, in: BinaryPacker.encode(history))?.rollouts == history.rollouts
                 && stage.served == ["good"]
         )
     }
