@@ -73,15 +73,52 @@ final class StateDirectoryTests {
 
     @Test("a failed adoption is logged, and completed at the next start")
     func interrupted() throws {
-        for name in ["bans-a.bin", "sticky-a.bin"] { try self.write(name, "old") }
-        let obstacle = self.directory.path + "/sticky-new.bin.new"
+        for name in ["bans-a.bin", "sticky-a.bin"] { try self.write(name, "old", daysAgo: 1) }
+        let obstacle = self.directory.path + "/sticky-new.bin"
         mkdir(obstacle, 0o700)
         try self.open("new")
         #expect(self.warnings.now.contains { $0.contains("cannot adopt") && $0.contains("sticky-a.bin") })
         rmdir(obstacle)
-        try self.write("bans-new.bin", "later", daysAgo: 1)
+        try self.write("bans-new.bin", "later")
         try self.open("new")
         #expect(self.text("sticky-new.bin") == "old" && self.text("bans-new.bin") == "later")
+    }
+
+    @Test("a name that returns takes over what its successor has changed")
+    func formerNameReturns() throws {
+        let files = ["bans-NAME.bin", "overrides-NAME.txt", "rollouts-NAME/book"]
+        func paths(_ name: String) -> [String] { files.map { $0.replacing("NAME", with: name) } }
+        try self.open("a")
+        mkdir(self.directory.path + "/rollouts-a", 0o700)
+        for path in paths("a") { try self.write(path, "lifted", daysAgo: 1) }
+        try self.open("b")
+        for path in paths("b") + ["sticky-b.bin", "rollouts-b/00ff"] {
+            unlink("\(self.directory.path)/\(path)")
+            try self.write(path, "current")
+        }
+        try self.open("a")
+        #expect((paths("a") + ["sticky-a.bin", "rollouts-a/00ff"]).allSatisfy { self.text($0) == "current" })
+    }
+
+    @Test("a node that ran beside another does not replace its files with the other's")
+    func siblings() throws {
+        let first = try self.open("a")
+        try self.write("bans-a.bin", "own", daysAgo: 1)
+        try self.open("b")
+        try self.write("bans-b.bin", "other")
+        first.unlock()
+        try self.open("a")
+        #expect(self.text("bans-a.bin") == "own")
+    }
+
+    @Test("a table that cannot be copied is linked, and never written through that link")
+    func fullDisk() throws {
+        try self.write("bans-a.bin", "old")
+        mkdir(self.directory.path + "/bans-new.bin.new", 0o700)
+        try self.open("new")
+        let file = SharedTableStateFile(path: self.directory.path + "/bans-new.bin")
+        #expect(self.warnings.now.isEmpty && self.text("bans-new.bin") == "old")
+        #expect(throws: (any Error).self) { try file.append([1], expectedSize: 3) }
     }
 
     @Test("the files of another cluster are not adopted")

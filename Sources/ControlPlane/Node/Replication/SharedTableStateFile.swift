@@ -24,6 +24,10 @@ struct SharedTableStateFile: SharedTableFile {
         let descriptor = open(self.path, O_WRONLY | O_CLOEXEC | O_NONBLOCK)
         guard descriptor >= 0 else { throw SharedTableFileError("\(self.path): cannot be opened") }
         defer { close(descriptor) }
+        var status: stat = stat()
+        guard fstat(descriptor, &status) == 0, status.st_nlink == 1 else {
+            throw SharedTableFileError("\(self.path): the state file is shared with another node name")
+        }
         guard lseek(descriptor, 0, SEEK_END) == expectedSize else {
             throw SharedTableFileError("\(self.path): the state file has an unexpected size")
         }

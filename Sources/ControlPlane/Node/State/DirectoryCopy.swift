@@ -7,8 +7,10 @@ enum DirectoryCopy {
 
     /// Creates `target` with the regular files of `source`, completely or not at all; blocks.
     ///
+    /// If `target` exists, its files are replaced one by one, the `indexes` last.
+    ///
     /// - Returns: An error message, or nil on success.
-    static func create(_ target: String, from source: String) -> String? {
+    static func create(_ target: String, from source: String, indexes: [String] = []) -> String? {
         let split: String.Index = target.lastIndex(of: "/").map(target.index(after:)) ?? target.startIndex
         let temporary: String = "\(target[..<split]).\(target[split...]).new"
         _ = PrivateTemporaryDirectory.remove(temporary)
@@ -21,7 +23,13 @@ enum DirectoryCopy {
             }
             if let error = self.copyFile(original, to: copy) { return error }
         }
-        return rename(temporary, target) == 0 ? nil : "\(target): \(String(cString: strerror(errno)))"
+        guard rename(temporary, target) != 0 else { return nil }
+        let names: [String] = FileOperations.entryNames(in: temporary).filter { !$0.hasPrefix(".") }
+        for name in names.filter({ !indexes.contains($0) }) + names.filter(indexes.contains)
+        where rename("\(temporary)/\(name)", "\(target)/\(name)") != 0 {
+            return "\(target): \(String(cString: strerror(errno)))"
+        }
+        return nil
     }
 
     /// Copies a file's contents atomically, and returns an error message on failure; blocks.

@@ -11,8 +11,8 @@ struct NodeRecord: Sendable, Equatable {
     var clusterName: String?
     /// The IDs of the cluster's keys; empty without encryption.
     var keyIDs: [String] = []
-    /// Whether the node has not finished copying the files of an earlier name.
-    var isAdopting: Bool = false
+    /// The time since 1970 at which the node took over from stopped nodes in its directory, if it has.
+    var adoptedAt: Duration?
 
     /// Whether both nodes are cluster members, and their clusters have different names.
     func hasOtherClusterName(than other: NodeRecord) -> Bool {
@@ -34,7 +34,7 @@ struct NodeRecord: Sendable, Equatable {
                 switch words.first {
                 case "cluster": record.clusterName = words.dropFirst().first.flatMap(PercentEncoding.decode)
                 case "keys": record.keyIDs = Array(words.dropFirst())
-                case "adopting": record.isAdopting = true
+                case "adopted": record.adoptedAt = words.last.flatMap { Int($0) }.map { .milliseconds($0) }
                 default: break
                 }
             }
@@ -52,7 +52,7 @@ struct NodeRecord: Sendable, Equatable {
         let lines: [String?] = [
             self.clusterName.map { "cluster \(PercentEncoding.encode($0))" },
             self.keyIDs.isEmpty ? nil : "keys \(self.keyIDs.joined(separator: " "))",
-            self.isAdopting ? "adopting" : nil,
+            self.adoptedAt.map { "adopted \(Int($0 / .milliseconds(1)))" },
         ]
         let bytes: [UInt8] = Self.framing.encode(lines.compactMap { $0.map { Array($0.utf8) } })
         _ = Self.file(node: node, in: directory).replace(with: bytes, isPrivate: false)

@@ -42,15 +42,18 @@ package final class StateDirectory: Sendable {
         let policy: AdoptionPolicy = AdoptionPolicy(own: own, isInstance: instance != nil, isShared: isShared)
         let others: [StoredState] = stored.filter { $0.node != name && policy.allows($0, of: records[$0.node] ?? nil) }
         self.merged = Self.recent(others.filter(\.isMerged))
-        // A name that has run before keeps what it has, or state that an operator has deleted would return.
-        let (previous, ownStems): (NodeRecord?, Set<String>) =
-            (records[name] ?? nil, Set(stored.filter { $0.node == name }.map(\.stem)))
-        if previous?.isAdopting == true || ownStems.isEmpty && previous?.isSameCluster(as: own) != true {
-            var seen: Set<String> = ownStems
-            let newest: [StoredState] = others.filter { !$0.isMerged && seen.insert($0.stem).inserted }
-            own.isAdopting = !newest.isEmpty
-            own.write(node: name, in: path)
-            own.isAdopting = !self.copy(newest, logger: logger)
+        let (previous, files): (NodeRecord?, [StoredState]) = (records[name] ?? nil, stored.filter { $0.node == name })
+        own.adoptedAt = previous?.adoptedAt
+        // An empty file, so that a full disk does not make the node forget what it has yet to copy.
+        let pending: FileBackedFlag = FileBackedFlag(directory: path, name: "adopting-\(PercentEncoding.encode(name))")
+        let isNew: Bool = files.isEmpty && previous?.isSameCluster(as: own) != true
+        let lastActive: Duration = max(files.first?.writtenAt ?? .zero, own.adoptedAt ?? .zero)
+        let isSuperseded: Bool = others.contains { records[$0.node]??.adoptedAt ?? .zero > lastActive }
+        // Any other name keeps what it has, or state that an operator has deleted would return.
+        if !others.isEmpty, isNew || isSuperseded || pending.exists {
+            try? pending.setExists(true)
+            if self.copy(Self.newest(of: others, newerThan: files), logger: logger) { try? pending.setExists(false) }
+            if !isShared { own.adoptedAt = .milliseconds(WallClock.unixMilliseconds) }
         }
         own.write(node: name, in: path)
     }
@@ -91,6 +94,18 @@ package final class StateDirectory: Sendable {
             logger.notice("adopted the state of earlier node names", metadata: ["files": "\(names)"])
         }
         return copied.count == files.count
+    }
+
+    /// Returns the files to copy: the newest with each stem, unless the node's own is newer.
+    private static func newest(of others: [StoredState], newerThan own: [StoredState]) -> [StoredState] {
+        let ownTimes: [String: Duration] = Dictionary(own.map { ($0.stem, $0.writtenAt) }, uniquingKeysWith: max)
+        var seen: Set<String> = []
+        return others.filter { file in
+            guard seen.insert(file.stem).inserted else { return false }
+            guard let time = ownTimes[file.stem] else { return !file.isMerged }
+            // Certificates are merged in any case, but overrides only in place of the node's own.
+            return file.writtenAt > time && file.kind != .certificates
+        }
     }
 
     /// Leaves out the files that trail the newest of their prefix by more than the time for which cleared overrides are

@@ -1,4 +1,5 @@
 import Base
+import Glibc
 
 /// A file or directory that holds one node name's copy of a ``SharedStateKind``.
 struct StoredState: Sendable {
@@ -41,7 +42,13 @@ struct StoredState: Sendable {
     func copy(toNode node: String, in directory: String) -> String? {
         let source: String = "\(directory)/\(self.fileName)"
         let target: String = StateFile.path(self.stem, node: node, suffix: self.kind.suffix, in: directory)
-        if case .directory = self.kind.declaration.storage { return DirectoryCopy.create(target, from: source) }
-        return DirectoryCopy.copyFile(source, to: target)
+        if case .directory(_, let indexes) = self.kind.declaration.storage {
+            return DirectoryCopy.create(target, from: source, indexes: indexes)
+        }
+        guard let error = DirectoryCopy.copyFile(source, to: target) else { return nil }
+        // A link needs no space on a full disk. It lasts until the first write, which replaces a linked file.
+        let temporary: String = target + ".link"
+        defer { unlink(temporary) }
+        return link(source, temporary) == 0 && rename(temporary, target) == 0 ? nil : error
     }
 }
