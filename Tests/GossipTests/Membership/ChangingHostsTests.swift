@@ -13,11 +13,11 @@ import Testing
         }
     }
 
-    @Test("a node that has joined goes on looking for the seeds that it has not found")
+    @Test("a node pings the seeds that it has not found, whether or not it has joined")
     func searchSeeds() {
         let seeds = (1...20).map(GossipHarness.address)
         var harness = GossipHarness.running(1, seeds: seeds)
-        #expect(harness.step(.searchSeeds).destinations.isEmpty)
+        #expect(harness.step(.searchSeeds).destinations == Array(seeds.dropFirst()))
         harness.machine.isJoined = true
         #expect(harness.step(.searchSeeds).destinations == Array(seeds.dropFirst()))
     }

@@ -41,14 +41,14 @@ extension GossipStateMachine {
 
     /// Contacts all seeds without a live member, because the members found so far may be starting too.
     ///
-    /// A node that has not joined is still contacting them anyway.
+    /// A ping also finds a member whose TCP port is blocked. A node that has not joined is connecting anyway.
     mutating func searchSeeds() {
-        guard lifecycle == .running, isJoined else { return }
+        guard lifecycle == .running else { return }
         for address in seedsWithoutLiveMember() {
             sendDiscoveryPing(to: address, target: .anyNode, suspectOrDeadRecord: nil)
         }
         // Connections to silent seeds must leave room for other requests.
-        guard pendingTCPRequests.count <= Self.maxConcurrentSeedConnections else { return }
+        guard isJoined, pendingTCPRequests.count <= Self.maxConcurrentSeedConnections else { return }
         timers.seedSearchCount &+= 1
         connectToSeeds(attempt: timers.seedSearchCount)
     }

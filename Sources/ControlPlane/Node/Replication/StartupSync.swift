@@ -60,7 +60,7 @@ final class StartupSync: Sendable {
     /// Copies the state, and copies it again if a better source appears.
     func run() async {
         await withDiscardingTaskGroup { group in
-            var nextSearch: ContinuousClock.Instant = .now
+            var nextSearch: ContinuousClock.Instant = .now + Self.seedSearchInterval
             var retryDelay: Duration = Self.retryDelays.lowerBound
             var hasSeenMembers: Bool = false
             while !self.state.withLockedValue({ $0.machine.isFinal }) {
@@ -79,7 +79,7 @@ final class StartupSync: Sendable {
                 for member in self.state.withLockedValue({ $0.machine.startQueries(input, now: .now - self.start) }) {
                     group.addTask { await self.query(member) }
                 }
-                if isStarting, !input.members.isEmpty, !input.seeds.isOver, .now >= nextSearch {
+                if isStarting, !input.seeds.isOver, .now >= nextSearch {
                     nextSearch = .now + Self.seedSearchInterval
                     self.cluster.searchSeeds()
                 }
