@@ -17,13 +17,13 @@ import Testing
         stage.nodes[name]?.isAlive = false
     }
 
-    @Test("any host may leave, except the canary before its stage has passed", arguments: 0...4, ["a", "b", "c", "d"])
+    @Test("any host may leave, except the canary during its stage", arguments: 0...4, ["a", "b", "c", "d"])
     func leaves(step: Int, victim: String) throws {
         var stage = try self.running(step: step)
         let isCanary = stage.current?.steps[0].hosts == [victim]
         self.stop(victim, in: &stage)
         stage.settle()
-        #expect(stage.served == [isCanary && step <= 1 ? "" : "new"])
+        #expect(stage.served == [isCanary && step == 1 ? "" : "new"])
     }
 
     @Test("a draining host may lose its traffic")

@@ -146,6 +146,14 @@ package struct Rollout: BinaryPackable, Sendable, Equatable {
     /// The key that orders committed rollouts; hosts serve the one with the highest key.
     var priorityAmongCommittedRollouts: (Int, Int, UInt64) { (generation, hostCount, id) }
 
+    /// Swaps a canary that is no longer ready, such as one that is leaving, with the first host that is.
+    mutating func chooseCanary(among readyHosts: Set<String>) {
+        guard let canary = steps.first?.hosts.first, let host = hosts.first(where: readyHosts.contains) else { return }
+        for index in steps.indices {
+            steps[index].hosts = steps[index].hosts.map { $0 == canary ? host : $0 == host ? canary : $0 }.sorted()
+        }
+    }
+
     /// Merges two nodes' records of the same rollout, preferring the one that has progressed further.
     func merged(with other: Self) -> Self {
         func progress(_ copy: Self) -> (Int, Int) {

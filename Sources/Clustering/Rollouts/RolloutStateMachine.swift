@@ -352,7 +352,7 @@ package struct RolloutStateMachine: Sendable {
         case .pass where rollout.startedStepCount >= rollout.steps.count:
             end(rollout, as: .done, failureReasons: [], unixMilliseconds: unixMilliseconds)
         case .pass:
-            var next = rollout
+            var next = supervisor.rollout
             next.steps[rollout.startedStepCount].startedAt = unixMilliseconds
             next.startedStepCount += 1
             mergeIntoHistory([next])

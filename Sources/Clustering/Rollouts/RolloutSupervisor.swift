@@ -77,6 +77,9 @@ struct RolloutSupervisor {
                 ? checkUpdatedHosts(participants, hostsByLiveNode: hostsByLiveNode, now: now)
                     ?? evaluateCanaryTraffic(statusesByNode, now: now)
                 : .end(.rejected, errors)
+        if case .pass = verdict, rollout.startedStepCount == 0 {
+            rollout.chooseCanary(among: Set(participants.values.filter(\.isReady).map(\.host)))
+        }
         if case .pass = verdict, let next = rollout.steps.dropFirst(rollout.startedStepCount).first {
             initialCanaryStatusesByNode.merge(participants.filter { next.hosts.contains($0.value.host) }) { first, _ in
                 first
