@@ -18,7 +18,7 @@ final class StartupSync: Sendable {
         var machine: StartupSyncStateMachine = StartupSyncStateMachine()
         /// The source of the current or the last copy.
         var source: StartupSyncStateMachine.Source?
-        /// The kinds that have not arrived from that source.
+        /// The kinds that have not arrived from that source, or from an equally good one.
         var missing: Set<SharedStateKind>
     }
 
@@ -105,7 +105,12 @@ final class StartupSync: Sendable {
         -> Bool
     {
         let kinds: Set<SharedStateKind> = self.state.withLockedValue { state in
-            if state.source != source { (state.source, state.missing) = (source, self.kinds) }
+            switch (state.source, source) {
+            // Synced members have the same state, and overloaded ones must not be asked for all of it again.
+            case (.synced?, .synced): break
+            default: if state.source != source { state.missing = self.kinds }
+            }
+            state.source = source
             return state.missing
         }
         await withDiscardingTaskGroup { group in
