@@ -1,6 +1,7 @@
 """The manual's promises. Each checker returns the violations that it finds, or a false value."""
 
 import itertools
+import math
 import time
 from collections import Counter
 from dataclasses import dataclass
@@ -100,10 +101,14 @@ class Round:
     # The active backends at the start, by pool.
     writers: dict
     impact: Impact
-    # Whether a writer failed or was drained.
-    has_switch: bool
     # The state that all nodes had at the start. A round changes the ban and the drain at most once.
     state: SharedState
+    # When a writer failed or was drained.
+    switched_at: float = math.inf
+
+    @property
+    def has_switch(self) -> bool:
+        return self.switched_at < math.inf
 
 
 def overlaps(cluster, round, pool):
@@ -202,12 +207,13 @@ def outdated_responses(cluster: Cluster, round: Round, lifetime: Lifetime) -> li
 def no_client_is_served_without_the_state(cluster: Cluster, round: Round) -> list[str]:
     started = [lifetime for lifetime in accountable(cluster, round) if lifetime.started_at > round.started_at]
     found = [message for lifetime in started for message in outdated_responses(cluster, round, lifetime)]
-    if round.has_switch or round.impact.invites_failover:
+    if round.impact.invites_failover:
         return found
     return found + sorted({
         f"{s.node} wrote to {s.pool}/{s.server} instead of {round.writers[s.pool]}"
         for lifetime, s in itertools.product(started, cluster.clients.sessions)
-        if s.node is lifetime.node and s.first > lifetime.started_at and s.server != round.writers.get(s.pool, s.server)
+        if s.node is lifetime.node and lifetime.started_at < s.first < round.switched_at
+        if s.server != round.writers.get(s.pool, s.server)
     })
 
 
@@ -228,13 +234,14 @@ def lifted_bans_and_drains_never_return(cluster: Cluster, round: Round) -> list[
 
 def a_join_leaves_nodes_ready(cluster: Cluster, round: Round) -> list[str]:
     """A writer that fails makes nodes unready, since its pool is critical."""
-    if not round.impact.is_join or round.has_switch:
+    if not round.impact.is_join:
         return []
     return [
         later.failure
         for lifetime in cluster.lifetimes
         for earlier, later in itertools.pairwise(lifetime.readiness)
-        if not lifetime.node.is_old and later.started_at > round.started_at and not earlier.failure and later.failure
+        if not lifetime.node.is_old and not earlier.failure and later.failure
+        if round.started_at < later.ended_at < round.switched_at
     ][:1]
 
 

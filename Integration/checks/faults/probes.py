@@ -33,7 +33,7 @@ class Observation:
 
 @dataclass
 class ReadinessSample:
-    started_at: float
+    ended_at: float
     # The response, if the node was not ready.
     failure: str | None
 
@@ -50,7 +50,7 @@ class Lifetime:
     readiness: list[ReadinessSample] = field(default_factory=list)
 
     def was_probed_since(self, time: float) -> bool:
-        return all(samples and samples[-1].started_at > time for samples in (self.observations, self.readiness))
+        return all(samples and samples[-1].ended_at > time for samples in (self.observations, self.readiness))
 
 
 def request(node: "Node", port: int, source: str) -> tuple[int, str]:
@@ -84,13 +84,13 @@ def observe(lifetime: Lifetime) -> None:
 
 
 def sample_readiness(lifetime: Lifetime) -> None:
-    sample = ReadinessSample(monotonic(), None)
+    failure = None
     try:
         lifetime.node.call("/readyz")
     except Rejection as rejection:
-        sample.failure = str(rejection)
+        failure = str(rejection)
     if not lifetime.is_over:
-        lifetime.readiness.append(sample)
+        lifetime.readiness.append(ReadinessSample(monotonic(), failure))
 
 
 def keep_probing(probe: Callable[[Lifetime], None], lifetime: Lifetime, is_stopping: Callable[[], bool]) -> None:

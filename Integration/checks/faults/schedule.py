@@ -78,6 +78,7 @@ def run_round(cluster, plan, rng):
     steps = plan.fault(cluster, victim, **plan.arguments)
     cluster.servers["x"].peak = 0
     impact = next(steps)
+    round = Round(started_at, writers, impact, state)
     release.set()
     purges = [in_background(cluster.purge, node, rng.uniform(0, seconds)) for node in cluster.nodes]
     running = [node for node in cluster.nodes if node not in impact.stopped]
@@ -85,6 +86,8 @@ def run_round(cluster, plan, rng):
     for event in events if running else []:
         time.sleep(rng.uniform(0, seconds / 4))
         node = rng.choice(running)
+        if event in SWITCHES:
+            round.switched_at = time.monotonic()
         event(cluster, node, writers)
         story.append(f"{event.__name__} at {node}")
     time.sleep(max(0, started_at + seconds - time.monotonic()))
@@ -101,7 +104,6 @@ def run_round(cluster, plan, rng):
         for key in drained:
             cluster.override(cluster.newest_node(), *key, False)
         problems = settle(lambda: state_violations(cluster, STATE))
-    round = Round(started_at, writers, impact, has_switch=bool(running and set(events) & set(SWITCHES)), state=state)
     story += [f"join_timeout excuses {lifetime.node}" for lifetime in cluster.lifetimes if has_timed_out(cluster, round, lifetime)]
     if problems:
         # A cluster that has not settled may not respond to the checkers, and cannot start another round.
@@ -144,8 +146,7 @@ def sabotage():
     for _ in range(2):
         roll_out(cluster, first)
     require("a revision is rolled out", settle(lambda: state_violations(cluster, STATE)))
-    impact = Impact([], keeps_limit=True, is_join=True)
-    round = Round(time.monotonic(), cluster.writers(), impact, has_switch=False, state=cluster.expected_state())
+    round = Round(time.monotonic(), cluster.writers(), Impact([], keeps_limit=True, is_join=True), cluster.expected_state())
     silent = {checker.__name__ for checker in STATE + IDLE + HISTORY} | {"nodes_are_ready"}
 
     def remaining():
