@@ -70,4 +70,13 @@ class Rollout:
 
 
 def roll_out(cluster: "Cluster", node: "Node", _: object = None) -> None:
-    Rollout(cluster, node).finish()
+    """Repeats the command while the node rejects it because a member is starting or has just failed."""
+
+    def is_accepted() -> bool:
+        rollout = Rollout(cluster, node)
+        rollout.finish()
+        if is_rejected := rollout.report["state"] == "unknown" and "try again" in rollout.output:
+            cluster.rollouts.remove(rollout)
+        return not is_rejected
+
+    wait_until(f"{node} accepts a rollout", is_accepted)
