@@ -71,7 +71,7 @@ services:
       front: {ipv4_address: 10.231.71.10}
       control: {ipv4_address: 10.231.74.10}
 
-  # The scenarios `cloud-scale` and `cloud-upgrade` create and remove the services of the profile `cloud`.
+  # The scenarios `cloud-scale` and `cloud-upgrade` create and remove the services of the profile `cloud`; `autoscaling` uses host4.
   host4:
     <<: *host
     profiles: [cloud]

@@ -1,4 +1,4 @@
-# The configuration that the scenario `rollout` deploys to all hosts.
+# The configuration that the scenarios `rollout` and `autoscaling` deploy to all hosts.
 listeners:
   web:
     socket: http

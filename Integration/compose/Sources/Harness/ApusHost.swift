@@ -14,7 +14,7 @@ package struct ApusHost: Sendable, Hashable {
     package static let second = ApusHost(number: 2)
     /// Host 3.
     package static let third = ApusHost(number: 3)
-    /// Host 4, which exists only in ``CloudDeployment``.
+    /// Host 4, which exists only in ``CloudDeployment`` and ``AutoscalingGroup``.
     package static let fourth = ApusHost(number: 4)
 
     /// Stops a host's nodes.
@@ -22,6 +22,11 @@ package struct ApusHost: Sendable, Hashable {
     /// systemctl only waits for the units that it is given. A socket that stays open would start a node at the L4 load
     /// balancer's next probe.
     package static let stop = "systemctl stop apus.target 'apus@*.service' 'apus-*.socket'"
+
+    /// A `sed` script for the default configuration that leaves listeners and pools to rollouts.
+    package static let enableRollouts: String =
+        #"/^listeners:/,/^health:/{/^health:/!d}; "#
+        + #"s|^admin: .*|rollout: true\nadmin: {address: ["0.0.0.0:9911", "unix:/run/apus/admin.sock"]}|"#
 
     /// The short name of its container, which is also its host name.
     package var container: String { "host\(number)" }

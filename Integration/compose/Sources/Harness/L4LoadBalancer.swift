@@ -66,13 +66,17 @@ package enum L4LoadBalancer {
     /// - Throws: If HAProxy rejects a weight.
     package static func setWeights(_ weights: [Int]) async throws {
         for (host, weight) in zip(ApusHost.all, weights) {
-            let command = "set server hosts/\(host.container) weight \(weight)"
-            let response = try await Docker.run(
-                in: "front",
-                ["python3", "/opt/scene/haproxy_command.py", command]
-            )
-            guard response.isEmpty else { throw EnvironmentError("HAProxy rejected the weight: \(response)") }
+            try await send("set server hosts/\(host.container) weight \(weight)")
         }
+    }
+
+    /// Sends a command to HAProxy's runtime API.
+    ///
+    /// - Parameter command: A command that has no output if it succeeds.
+    /// - Throws: If HAProxy rejects the command.
+    package static func send(_ command: String) async throws {
+        let response: String = try await Docker.run(in: "front", ["python3", "/opt/scene/haproxy_command.py", command])
+        guard response.isEmpty else { throw EnvironmentError("HAProxy rejected '\(command)': \(response)") }
     }
 
     /// When and why the L4 load balancer stopped using a host.

@@ -8,10 +8,7 @@ extension Scenarios {
     @Test(.scenario(.rollout), .enabled(if: ScenarioName.rollout.isSelected), .timeLimit(.minutes(5)))
     func rollout() async throws {
         let scenario = Scenario.current
-        try await ApusHost.restartAll(
-            changing:
-                #"/^listeners:/,/^health:/{/^health:/!d}; s|^admin: .*|rollout: true\nadmin: {address: ["0.0.0.0:9911", "unix:/run/apus/admin.sock"]}|"#
-        )
+        try await ApusHost.restartAll(changing: ApusHost.enableRollouts)
         try await eventually("all nodes have joined", within: .seconds(30)) {
             try await concurrently(Instance.all) { try await $0.members().count { $0.state == "alive" } }.allSatisfy {
                 $0 == 6
@@ -24,9 +21,10 @@ extension Scenarios {
         try await Self.rollOutHarmful(scenario)
     }
 
-    /// Rolls out `site.yaml` from host 2 after a `sed` edit, and returns the command's output and exit status.
-    private static func rollOut(_ change: String, _ options: String = "") async throws -> String {
-        try await ApusHost.second.shell(
+    /// Rolls out `site.yaml` from a host after a `sed` edit, and returns the command's output and exit status.
+    static func rollOut(_ change: String, _ options: String = "", from host: ApusHost = .second) async throws -> String
+    {
+        try await host.shell(
             "cd /srv && sed '\(change)' /opt/scene/site.yaml >site.yaml && "
                 + "apus rollout site.yaml \(options) --admin unix:/run/apus/admin-2.sock 2>&1; echo status $?",
             within: .seconds(150)

@@ -38,6 +38,7 @@ enum ScenarioName: String, CaseIterable {
     case labels = "labels"
     case bans = "bans"
     case rollout = "rollout"
+    case autoscaling = "autoscaling"
 
     /// Whether `APUS_COMPOSE_SCENARIOS` selects this scenario; all run by default.
     var isSelected: Bool {
