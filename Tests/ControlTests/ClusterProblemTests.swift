@@ -49,7 +49,7 @@ struct ClusterProblemTests {
     @Test("errors come first, and another member's rejected reload is named and escaped")
     func order() throws {
         var (overview, other) = (overview(), NodeReport())
-        other.reloadFailures = [.init(sourceName: "", level: "warning", text: "rejected \u{1B}")]
+        other.problems = [NodeProblem(.warning, .reload, "rejected \u{1B}")]
         overview.report.add(
             try #require(BinaryPacker.decode(NodeReport.self, in: BinaryPacker.encode(other))),
             fromMember: "lb-2"
@@ -66,6 +66,19 @@ struct ClusterProblemTests {
                 "warning: the certificate of listener web expires in 2d 0h",
             ]
         )
+    }
+
+    @Test("a failing backend list is listed once with its members, and a newer release's problem is kept")
+    func reportedProblems() {
+        var (total, other) = (overview(), NodeReport())
+        total.members.append(total.members[0])
+        other.problems = [NodeProblem(.warning, .backendList, "has no current list", pool: "api")]
+        total.report.add(other, fromMember: "lb-3")
+        other.problems.append(NodeProblem(kind: "future", level: "fatal", text: "is odd"))
+        total.report.add(other, fromMember: "lb-2")
+        #expect(lines(total) == ["warning: lb-2 is odd", "warning: api has no current list (at lb-2, lb-3)"])
+        #expect(total.findProblems().map(\.kind) == ["future", "backend_list"])
+        #expect(total.findProblems().map(\.pool) == [nil, "api"])
     }
 
     @Test("a standby is no problem, but a backend that is sick or down on one member is")

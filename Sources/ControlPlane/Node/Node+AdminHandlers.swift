@@ -90,8 +90,7 @@ extension Node {
         at node: StatisticsSampler.LocalNode
     ) async -> [MetricFamily] {
         let cluster: ClusterReport? = await node.cluster?.report()
-        let problems: [ClusterProblem] = sampler.localOverview(at: node, cluster: cluster).addingSources(of: discovery)
-            .findProblems()
+        let problems: [ClusterProblem] = sampler.localOverview(at: node, cluster: cluster).findProblems()
         return NodeMetricCatalog.families(
             await Self.report(components, discovery),
             certificates: await certificates.statuses(),
@@ -177,7 +176,7 @@ extension MemberReport {
 }
 
 extension PoolReport.DiscoverySource {
-    fileprivate init(_ source: DiscoverySourceStatus) {
+    init(_ source: DiscoverySourceStatus) {
         self.init()
         self.kind = source.kind.rawValue
         self.name = source.name

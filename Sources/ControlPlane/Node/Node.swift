@@ -77,7 +77,7 @@ package final class Node: Sendable {
         let proxy = try Self.makeProxy(configuration, discovery, self.name, controlLoop, inherited, logger: logger)
         let part = ClusterContext(configuration, name: self.name, instance: instance, directory: directory, logger)
         let readiness = NodeReadiness(proxy: proxy, part) { discovery.neverLoadedSourceNames }
-        let observer = StatisticsSampler(of: proxy) { readiness.lastReload }
+        let observer = StatisticsSampler(of: proxy, readiness: readiness, discovery: discovery)
         (self.discovery, self.proxy, self.readiness, self.statisticsSampler) = (discovery, proxy, readiness, observer)
         let cleanup = OverrideSweeper(discovery: discovery, logger: logger)
         let certificates = Self.makeCertificateManager(part, proxy, readiness, lookup, controlLoop)

@@ -8,7 +8,7 @@ extension NodeReport {
     /// added.
     package mutating func beginClusterTotal(firstMember member: String) {
         for index in recentLogMessages.indices { recentLogMessages[index].member = member }
-        for index in reloadFailures.indices { reloadFailures[index].sourceName = member }
+        for index in problems.indices { problems[index].member = member }
         for pool in pools.indices {
             for backend in pools[pool].backends.indices {
                 pools[pool].backends[backend].inFlight.local = Int(pools[pool].backends[backend].traffic.inFlight)
@@ -33,7 +33,10 @@ extension NodeReport {
         // Deduplicate configuration errors and warnings, since several hosts may report them for the same container.
         let known = Set(sourceDiagnostics)
         sourceDiagnostics += other.sourceDiagnostics.filter { !known.contains($0) }
-        reloadFailures += other.reloadFailures.map { .init(sourceName: member, level: $0.level, text: $0.text) }
+        for var problem in other.problems {
+            problem.member = member
+            problems.append(problem)
+        }
         for message in other.recentLogMessages { add(message, fromMember: member) }
         recentLogMessages.sort { ($0.unixSeconds, $0.member) < ($1.unixSeconds, $1.member) }
         recentLogMessages.removeFirst(max(0, recentLogMessages.count - Self.maxLogMessages))

@@ -14,8 +14,8 @@ package struct NodeReport: Sendable, Equatable {
     package var recentLogMessages: [LoggedMessage] = []
     /// The errors and warnings from configuration sources other than the main file, such as containers.
     package var sourceDiagnostics: [ConfigurationSourceDiagnostic] = []
-    /// Why the last reload failed, for each node where it did; the source is the node's name once reports are merged.
-    package var reloadFailures: [ConfigurationSourceDiagnostic] = []
+    /// The problems that each node has detected in itself.
+    package var problems: [NodeProblem] = []
     /// Nil if no route caches responses.
     package var cache: CacheReport?
 

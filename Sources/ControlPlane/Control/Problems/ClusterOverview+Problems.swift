@@ -12,11 +12,11 @@ extension ClusterOverview {
         // A critical pool without backends makes all nodes unready, which is one problem rather than one for each node.
         let isNoNodeReady: Bool =
             !alive.isEmpty && !alive.contains(where: \.ready) && report.pools.contains(where: \.hasOnlyUnusableBackends)
-        var found: [ClusterProblem] = report.reloadFailures.map { warning(.reload, for: $0.sourceName, $0.text) }
+        var found: [ClusterProblem] = nodeProblems
         found += report.pools.compactMap { $0.healthProblem(isNoNodeReady: isNoNodeReady) }
         found += report.pools.compactMap(\.activeBackendProblem)
         if cluster != nil { found += report.pools.compactMap(\.spareHostProblem) }
-        found += report.pools.compactMap(\.backendListProblem)
+        found += backendListProblems
         found += members.compactMap { member in
             condition(of: member, ignoresReadiness: isNoNodeReady).map { warning($0.kind, for: member.name, $0.text) }
         }
@@ -33,6 +33,28 @@ extension ClusterOverview {
             )
         }
         return found.filter { $0.level == .error } + found.filter { $0.level != .error }
+    }
+
+    private var nodeProblems: [ClusterProblem] {
+        report.problems.filter { $0.kind != ClusterProblem.Kind.backendList.rawValue }.map { problem in
+            ClusterProblem(problem, [Part(problem.member, subject: "nodes"), " \(problem.text)"])
+        }
+    }
+
+    /// Lists each failure of service discovery once, with the members that it affects.
+    private var backendListProblems: [ClusterProblem] {
+        let reported: [NodeProblem] = report.problems.filter { $0.kind == ClusterProblem.Kind.backendList.rawValue }
+        let groups: [[String]: [NodeProblem]] = Dictionary(grouping: reported) { [$0.pool ?? "", $0.text] }
+        return reported.compactMap { (problem: NodeProblem) -> ClusterProblem? in
+            let pool: String = problem.pool ?? ""
+            guard let group = groups[[pool, problem.text]], group.first == problem else { return nil }
+            var parts: [Part] = [Part(pool, subject: "pools", pool), " \(problem.text)"]
+            if members.count > 1 {
+                let names: String = group.map(\.member).sorted().joined(separator: ", ")
+                parts += [" (at ", Part(names, subject: "nodes"), ")"]
+            }
+            return ClusterProblem(problem, parts)
+        }
     }
 
     private func warning(_ kind: ClusterProblem.Kind, for node: String, _ text: String) -> ClusterProblem {

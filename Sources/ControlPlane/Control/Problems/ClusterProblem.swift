@@ -1,3 +1,5 @@
+import Statistics
+
 /// Something that needs an operator's attention, as `apus status` and the dashboard show it.
 package struct ClusterProblem: Sendable, Equatable, Codable {
     package enum Level: String, Sendable, Codable {
@@ -43,6 +45,11 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
     var parts: [Part]
 
     private enum CodingKeys: String, CodingKey { case level, kind, parts }
+
+    /// Describes a problem that a member has reported, whose kind this release may not know.
+    init(_ reported: NodeProblem, _ parts: [Part]) {
+        (self.level, self.kind, self.parts) = (Level(rawValue: reported.level) ?? .warning, reported.kind, parts)
+    }
 
     init(_ level: Level, _ kind: Kind, _ parts: [Part]) {
         (self.level, self.kind, self.parts) = (level, kind.rawValue, parts)

@@ -67,15 +67,6 @@ extension PoolReport {
         return ClusterProblem(.warning, .noSpareHost, ["the quorum of ", pool, text])
     }
 
-    /// Names a service discovery source whose last lookup failed or found nothing.
-    var backendListProblem: ClusterProblem? {
-        guard let source = discoverySources?.first(where: { $0.state == "held" || $0.state == "missing" }) else {
-            return nil
-        }
-        let reason: String = source.lastLookupError ?? "it has no entries"
-        return ClusterProblem(.warning, .backendList, [pool, " has no current list from \(source.name): \(reason)"])
-    }
-
     private func failureRateClause(namesBackend: Bool) -> [Part] {
         let failures: Double = traffic.failuresPerSecond
         guard failures >= 0.1, failures > traffic.requestsPerSecond * Self.maxFailureShare else { return [] }

@@ -1,6 +1,7 @@
 import Base
 import Cluster
 import Control
+import Discovery
 import Logging
 import Logs
 import NIOConcurrencyHelpers
@@ -49,7 +50,8 @@ final class StatisticsSampler: Service {
     }
 
     private let proxy: ProxyServer
-    private let lastReload: @Sendable () -> ReloadOutcome
+    private let readiness: NodeReadiness
+    private let discovery: Discovery
     private let activity: ActivityFilter = ActivityFilter()
     private let state = NIOLockedValueBox(State())
     /// The errors of configuration sources other than the main file.
@@ -61,8 +63,9 @@ final class StatisticsSampler: Service {
     static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
     /// Creates a sampler, which starts with ``run()`` or the first query.
-    init(of proxy: ProxyServer, lastReload: @escaping @Sendable () -> ReloadOutcome = { .applied }) {
-        self.lastReload = lastReload
+    init(of proxy: ProxyServer, readiness: NodeReadiness, discovery: Discovery) {
+        self.readiness = readiness
+        self.discovery = discovery
         self.proxy = proxy
         self.backendSurvey = BackendSurvey(proxy: proxy)
     }
@@ -163,8 +166,7 @@ final class StatisticsSampler: Service {
         let (whole, packed, rateMeter) = self.state.withLockedValue { ($0.report, $0.packedReport, $0.rateMeter) }
         var report = whole ?? Self.unpack(packed, withRatesOf: rateMeter)
         report.sourceDiagnostics = self.dynamicSourceErrors.withLockedValue { $0 }
-        report.reloadFailures =
-            self.lastReload().problem.map { [.init(sourceName: "", level: "warning", text: $0)] } ?? []
+        report.problems = NodeProblem.current(self.readiness, self.discovery)
         report.recentLogMessages = NodeLog.shared.recentMessages.retainedMessages.map { message in
             LoggedMessage(unixSeconds: message.time, level: message.level.rawValue, text: message.text)
         }

@@ -1,0 +1,35 @@
+package import Base
+
+/// A problem that only the affected node can detect, and that it reports to the other members.
+package struct NodeProblem: BinaryPackable, Sendable, Equatable {
+    /// The kind of a failed reload, the only problem that releases up to 0.4.0 exchange.
+    static let reloadKind: String = "reload"
+
+    /// The label in `apus_problems`, which may be from a newer release.
+    package var kind: String = ""
+    /// The severity: `error` or `warning`.
+    package var level: String = ""
+    /// The phrase that follows the name of the node or, for a backend list, of the pool.
+    package var text: String = ""
+    /// The pool that the problem concerns, if any.
+    package var pool: String?
+    /// The affected node; empty until the reports of several members are merged.
+    package var member: String = ""
+
+    package init() {}
+
+    package init(kind: String, level: String, text: String, pool: String? = nil) {
+        self.kind = kind
+        self.level = level
+        self.text = text
+        self.pool = pool
+    }
+
+    /// Serializes the value without the member name, since the receiver knows the sender.
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&kind)
+        packer.packString(&level)
+        packer.packString(&text)
+        packer.packString(&pool)
+    }
+}
