@@ -17,6 +17,8 @@ struct CanaryAnalysis {
 
     /// The minimum number of observation intervals needed to pass or fail the canary.
     private static let minTimeSlicesForVerdict = 4
+    /// The fewest requests that make a baseline.
+    private static let minBaselineRequests: Int = 50
     /// The canary fails after this many consecutive time slices with backends down or an unhealthy node.
     private static let maxUnhealthyTimeSlices = 3
     /// The thresholds for a canary's count of bad requests, in standard deviations above the tolerated count.
@@ -112,7 +114,7 @@ struct CanaryAnalysis {
             CanaryMetric(label: "were refused", toleratedIncrease: 0.02, needsControlGroup: true) {
                 allowsChange ? 0 : $0.clientErrors
             },
-            Self.slowRequestMetric(relativeTo: [before.own, now.others]),
+            Self.slowRequestMetric(of: now.own, relativeTo: [before.own, now.others]),
         ]
         let deviations = signals.map {
             standardDeviationsAboveLimit(of: $0, beforeRollout: before, controlOutcomes: now.others)
@@ -193,7 +195,9 @@ struct CanaryAnalysis {
         controlOutcomes: RequestOutcomeCounts
     ) -> Double {
         let control = beforeRollout.own.requests + controlOutcomes.requests
-        guard control >= 50 || !metric.needsControlGroup, metric.count(canaryOutcomes) >= 3 else { return -.infinity }
+        guard control >= Self.minBaselineRequests || !metric.needsControlGroup, metric.count(canaryOutcomes) >= 3 else {
+            return -.infinity
+        }
         let own = Self.rateLowerBound(of: metric, in: beforeRollout.own)
         let baselineGap = max(0, own - Self.rate(of: metric, in: beforeRollout.others))
         let worstHost = self.controlOutcomesByHost.values.map { Self.rateLowerBound(of: metric, in: $0) }.max() ?? 0
@@ -221,7 +225,11 @@ struct CanaryAnalysis {
     }
 
     /// The metric that counts requests slower than both twice the baseline's p90 and 25 ms.
-    private static func slowRequestMetric(relativeTo baselines: [RequestOutcomeCounts]) -> CanaryMetric {
+    ///
+    /// Failures are often instant, so the requests that the canary no longer fails may be slow too.
+    private static func slowRequestMetric(of canary: RequestOutcomeCounts, relativeTo baselines: [RequestOutcomeCounts])
+        -> CanaryMetric
+    {
         let baseline = baselines.map { control -> Int in
             var rest = control.durationBucketCounts.reduce(0, +) * 9 / 10
             return control.durationBucketCounts.firstIndex { count in
@@ -233,11 +241,25 @@ struct CanaryAnalysis {
         let bound = min(max((baseline.max() ?? 0) + 1, lowest), TrafficStats.durationBucketBounds.count - 1)
         return CanaryMetric(
             label: "took more than \(TrafficStats.durationBucketBounds[bound] / 1_000) ms",
-            toleratedIncrease: 0.1,
+            toleratedIncrease: 0.1 + repairedShare(of: canary, relativeTo: baselines),
             needsControlGroup: true
         ) {
             $0.durationBucketCounts.dropFirst(bound + 1).reduce(0, +)
         }
+    }
+
+    /// Returns by how much the canary's share of failures is below that of every baseline.
+    ///
+    /// A baseline without the outage shows the usual latency, so it leaves nothing to excuse.
+    private static func repairedShare(of canary: RequestOutcomeCounts, relativeTo baselines: [RequestOutcomeCounts])
+        -> Double
+    {
+        func failureShare(_ outcomes: RequestOutcomeCounts) -> Double {
+            min(1, Double(outcomes.failures) / Double(max(1, outcomes.requests)))
+        }
+        let shares: [Double] = baselines.filter { $0.requests >= minBaselineRequests }.map(failureShare)
+        let usual: Double = shares.min() ?? failureShare(baselines.reduce(RequestOutcomeCounts(), +))
+        return max(0, usual - failureShare(canary))
     }
 
     private static func rate(of metric: CanaryMetric, in outcomes: RequestOutcomeCounts) -> Double {
