@@ -73,7 +73,7 @@ struct ExchangeStateMachine {
 
     /// What to do about a failed attempt.
     enum FailureAction: Equatable {
-        /// Retry on a new connection to any backend.
+        /// Retry on a new connection to any backend; after a refusal, preferably to another one.
         ///
         /// A stale keep-alive connection is not a backend failure.
         case retryOnNewConnection
@@ -153,6 +153,9 @@ struct ExchangeStateMachine {
 
     /// Whether an exchange is in progress.
     var isActive: Bool { self.request != .idle }
+
+    /// The number of further attempts that the retry rules allow.
+    var remainingAttempts: Int { self.retryRules.maxAttempts - self.attemptCount }
 
     /// Records that a valid request head has arrived, which starts the exchange.
     mutating func requestBegan(isIdempotent: Bool, hasBody: Bool, keepAlive: Bool, isHTTP10: Bool) {

@@ -124,12 +124,33 @@ enum BackendFailover {
             pool.recordFailure(cause, backend: failed, of: exchange)
         }
         switch action {
-        case .retryOnNewConnection: exchange.needsNewUpstreamConnection = true
+        case .retryOnNewConnection:
+            if failure == .refused, let tried = self.triedBackends(afterRefusalBy: failed, of: exchange, pool: pool) {
+                exchange.pickContext.triedBackends = tried
+            } else {
+                exchange.needsNewUpstreamConnection = true
+            }
         case .retryOnOtherBackend: exchange.pickContext.triedBackends.insert(failed)
         case .respond(let failed): return .noBackend(pool, reason ?? failed)
         }
         if !isKnown { self.recordRetry(of: exchange, after: .connection(reason ?? failure.reason), backend: failed) }
         return .pick(pool, orFailWith: reason ?? failure.reason)
+    }
+
+    /// Returns the backends that a refused request must avoid, or nil if it may return to the same one.
+    ///
+    /// It may if no other backend is left. A sticky session moves only for the last attempt, since the backend may
+    /// merely have been closing a connection.
+    private static func triedBackends(
+        afterRefusalBy backend: PerLoopBackendState,
+        of exchange: Exchange,
+        pool: PerLoopPoolState
+    ) -> TriedBackends? {
+        let hasSession: Bool = exchange.pickContext.stickySession?.stickyBackend === backend
+        if hasSession, exchange.stateMachine.remainingAttempts > 1 { return nil }
+        var tried: TriedBackends = exchange.pickContext.triedBackends
+        guard tried.insert(backend), pool.admission.hasUntriedBackend(excluding: tried) else { return nil }
+        return tried
     }
 
     /// Abandons a backend that has not started to respond, before retrying on another.
