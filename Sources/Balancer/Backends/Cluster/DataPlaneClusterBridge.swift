@@ -188,6 +188,11 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         return self.supervisors[pool].backendList.index(of: key).map { (pool, $0) }
     }
 
+    private func indices(bySoleAddress subject: BackendOverride.Subject) -> (pool: Int, backend: Int)? {
+        guard let pool = self.poolIndexByGossipID[GossipKeyHasher.poolKey(subject.pool)] else { return nil }
+        return self.supervisors[pool].backendList.indicesBySoleAddress[subject.backend].map { (pool, $0) }
+    }
+
     // MARK: Cluster state
 
     package func apply(_ view: ClusterView) {
@@ -246,7 +251,8 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         // Members remove an override once no load report lists its backend.
         for override in self.overridesByPoolName.values.joined() {
             let key: BackendKey = GossipKeyHasher.backendKey(override.subject.backend, inPool: override.subject.pool)
-            guard let (pool, backend) = self.indices(of: key) else { continue }
+            guard let (pool, backend) = self.indices(of: key) ?? self.indices(bySoleAddress: override.subject)
+            else { continue }
             load.essentialCounts.append(
                 .init(
                     key: key,

@@ -21,6 +21,8 @@ package final class PoolBackendList: Sendable {
     package let indicesInPreviousList: [Int?]
     /// The backend indices by gossip identifier; empty if the list is short enough to search linearly.
     private let indicesByGossipID: [BackendKey: Int]
+    /// The indices of the backends that are named after a hostname, by their resolved address.
+    let indicesBySoleAddress: [String: Int]
     /// Whether backends may be missing: the list is empty or a host name does not resolve.
     package let mayBeMissingBackends: Bool
     /// Maps sticky cookies to backends; nil without a sticky cookie.
@@ -94,6 +96,7 @@ package final class PoolBackendList: Sendable {
         self.indicesByGossipID =
             keys.count <= Self.maxBackendsForLinearSearch
             ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
+        self.indicesBySoleAddress = Self.indicesBySoleAddress(of: configuredBackends)
         self.mayBeMissingBackends = configuredBackends.isEmpty || configuredBackends.contains(where: \.isUnresolved)
         self.nameHashes = pool.stickySessions == nil ? [] : configuredBackends.map { XXH64.hash($0.name) }
         self.keyTable = pool.stickySessions?.table.map {
@@ -113,6 +116,14 @@ package final class PoolBackendList: Sendable {
                     )
             }
         }
+    }
+
+    private static func indicesBySoleAddress(of backends: [Pool.Backend]) -> [String: Int] {
+        var indices: [String: Int] = [:]
+        for (index, backend) in backends.enumerated() {
+            for address in backend.soleAddresses { indices[address] = index }
+        }
+        return indices
     }
 
     /// Returns the removed backends by server, whose in-flight counts pass to a new backend for the same server.

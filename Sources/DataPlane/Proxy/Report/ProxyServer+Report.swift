@@ -151,7 +151,7 @@ extension ProxyServer {
         return zip(supervisors, supervisions).map { self.poolReport($0.sharedPool, counts, $1) }
     }
 
-    /// Reports the backends that have this name or were discovered from it, or returns nil if the pool does not exist.
+    /// Reports the backends to which an override of this name applies, or returns nil if the pool does not exist.
     ///
     /// Other backends are skipped, so it is fast even for a large pool.
     package func report(ofBackend name: String, inPool poolName: String) async -> [BackendReport]? {
@@ -159,7 +159,7 @@ extension ProxyServer {
         guard let supervisor = supervisors.first(where: { $0.sharedPool.settings.name == poolName }),
             let supervision = try? await self.controlLoop.submit({ SupervisorState(supervisor, of: self) }).get()
         else { return nil }
-        func matches(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.parentEntryName == name }
+        func matches(_ backend: Pool.Backend) -> Bool { backend.overrideNames.contains(name) }
         let backendList = supervision.backendList
         let matching = zip(backendList.configuredBackends, backendList.backends).filter { matches($0.0) }.map {
             ObjectIdentifier($0.1)
