@@ -163,8 +163,11 @@ struct BackendListEntryTests {
             async let unknown = requester.service.resolveNameThroughPeers(
                 PeerServiceDiscoveryResult.Query(.addresses, of: "_http._tcp.app")
             )
-            #expect(await found == PeerServiceDiscoveryResult(age: .seconds(2), addresses: [[10, 0, 0, 2]]))
-            #expect(await serviceResult == PeerServiceDiscoveryResult(age: .seconds(1), services: [service]))
+            var fresh = PeerServiceDiscoveryResult(age: .seconds(2), addresses: [[10, 0, 0, 2]])
+            var only = PeerServiceDiscoveryResult(age: .seconds(1), services: [service])
+            (fresh.memberName, only.memberName) = ("three", "two")
+            #expect(await found == fresh)
+            #expect(await serviceResult == only)
             #expect(await unknown == nil)
         }
         #expect(await requester.service.resolveNameThroughPeers(hosts) == nil)

@@ -9,7 +9,7 @@ extension Node {
     static func validateBackendListFile(at path: String, isStrict: Bool) -> [ReferencedFileDiagnostic] {
         let file = BackendListFile(path: path)
         switch file.result {
-        case .found:
+        case .found, .foundLocally:
             return []
         case .none(let reason, _):
             return [

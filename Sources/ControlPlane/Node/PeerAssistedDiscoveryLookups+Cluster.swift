@@ -17,7 +17,7 @@ extension PeerAssistedDiscoveryLookups {
                 else { return nil }
                 return DiscoveryEntriesWithAge(
                     list.addresses.compactMap { ScopedIPAddress(bytes: $0) },
-                    since: list.age
+                    from: list
                 )
             },
             srvRecords: { name in
@@ -26,7 +26,7 @@ extension PeerAssistedDiscoveryLookups {
                         PeerServiceDiscoveryResult.Query(.services, of: name)
                     )
                 else { return nil }
-                return DiscoveryEntriesWithAge(list.services.compactMap { SRVRecord($0) }, since: list.age)
+                return DiscoveryEntriesWithAge(list.services.compactMap { SRVRecord($0) }, from: list)
             },
             backends: { source, url in
                 let query = PeerServiceDiscoveryResult.Query(.backends, of: source.lookupKey(url: url))
@@ -36,7 +36,7 @@ extension PeerAssistedDiscoveryLookups {
                     file: source.displayName,
                     maxSize: found.backendListBody.count
                 )
-                return DiscoveryEntriesWithAge(list ?? [], since: found.age)
+                return DiscoveryEntriesWithAge(list ?? [], from: found)
             }
         )
     }
@@ -77,10 +77,10 @@ extension RemoteBackendListID {
 }
 
 extension DiscoveryEntriesWithAge {
-    /// Pairs service discovery results with their age, or returns nil if there are none.
-    fileprivate init?(_ values: [Value], since age: Duration) {
+    /// Pairs service discovery results with their age and supplier, or returns nil if there are none.
+    fileprivate init?(_ values: [Value], from result: PeerServiceDiscoveryResult) {
         guard !values.isEmpty else { return nil }
-        self.init(values: values, age: age)
+        self.init(values: values, age: result.age, memberName: result.memberName)
     }
 }
 

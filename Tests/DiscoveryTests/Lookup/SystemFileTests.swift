@@ -16,10 +16,10 @@ import Testing
     @Test func hostsFileWinsAndIsReloaded() async throws {
         let server = try Self.server()
         let site = try ResolverFixture([server], hosts: "# none\n10.0.0.1 one App # two\n::5\tapp\nx app\n")
-        #expect(await site.addresses(of: "app") == .found(addresses("::5", "10.0.0.1"), lifetime: .zero))
+        #expect(await site.addresses(of: "app") == .foundLocally(addresses("::5", "10.0.0.1"), lifetime: .zero))
         #expect(server.receivedQueries == [])
         try site.write("hosts", "10.0.0.2 app\n")
-        #expect(await site.addresses(of: "APP.") == .found(addresses("10.0.0.2"), lifetime: .zero))
+        #expect(await site.addresses(of: "APP.") == .foundLocally(addresses("10.0.0.2"), lifetime: .zero))
     }
 
     @Test(arguments: [
@@ -28,7 +28,7 @@ import Testing
     ])
     func localhostHasBothFamilies(hosts: String, ipv6: String, ipv4: String) async throws {
         let site = try ResolverFixture([Self.server()], hosts: hosts)
-        #expect(await site.addresses(of: "localhost") == .found(addresses(ipv6, ipv4), lifetime: .zero))
+        #expect(await site.addresses(of: "localhost") == .foundLocally(addresses(ipv6, ipv4), lifetime: .zero))
     }
 
     @Test func usesSearchDomains() async throws {
@@ -63,7 +63,7 @@ import Testing
             $0 == "printer.local" ? addresses("10.0.0.3", "fe80::3%eth0") : []
         }
         let found = await site.addresses(of: "printer.local")
-        #expect(found == .found(addresses("fe80::3%eth0", "10.0.0.3"), lifetime: .seconds(5)))
+        #expect(found == .foundLocally(addresses("fe80::3%eth0", "10.0.0.3"), lifetime: .seconds(5)))
         _ = await site.addresses(of: "known.test")
         #expect(site.systemQueries.all == ["printer.local"])
     }

@@ -53,4 +53,36 @@ struct MemberListTests {
         #expect(list.values == [])
         #expect(list.entriesWithAge(at: Self.start) == nil)
     }
+
+    @Test("a host's local entries are used but not shared")
+    func hostLocal() {
+        var list = CachedDiscoveryResult<Int>()
+        _ = list.recordLookupResult(.foundLocally([1], lifetime: .zero), at: Self.start, stalePolicy: Self.hold)
+        #expect(list.values == [1] && list.entriesWithAge(at: Self.start) == nil)
+        fail(&list, at: 1, [], age: 0)
+        #expect(list.values == [1] && list.entriesWithAge(at: Self.start) == nil)
+        fail(&list, at: 2, [2], age: 0)
+        #expect(list.entriesWithAge(at: Self.start)?.values == [2])
+        _ = list.recordLookupResult(.foundLocally([1], lifetime: .zero), at: Self.start, stalePolicy: Self.hold)
+        _ = list.recordLookupResult(.found([3], lifetime: .zero), at: Self.start, stalePolicy: Self.hold)
+        #expect(list.entriesWithAge(at: Self.start)?.values == [3])
+    }
+
+    @Test("the reason names the member that changed the list")
+    func supplier() {
+        var list = CachedDiscoveryResult<Int>()
+        _ = list.recordLookupResult(.found([1], lifetime: .zero), at: Self.start, stalePolicy: Self.hold)
+        var reasons: [String?] = []
+        for (second, value, member) in [(1, 1, "a"), (2, 2, "b"), (3, 2, "c")] {
+            _ = list.recordLookupResult(
+                Self.failed,
+                peerFallback: DiscoveryEntriesWithAge(values: [value], age: .zero, memberName: member),
+                at: Self.start + .seconds(second),
+                stalePolicy: Self.hold
+            )
+            reasons.append(list.lastLookupFailure?.reason)
+        }
+        let borrowed = "silence; using the list from member b"
+        #expect(reasons == ["silence", borrowed, borrowed])
+    }
 }

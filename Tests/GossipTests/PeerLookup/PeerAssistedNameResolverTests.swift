@@ -150,8 +150,12 @@ extension DecodedGossipMessage {
 }
 
 extension [GossipEffect] {
-    /// The completed lookups.
+    /// The completed lookups, without the members that responded.
     fileprivate var found: [PeerServiceDiscoveryResult.Query: PeerServiceDiscoveryResult?] {
-        reduce(into: [:]) { if case .resolved(let query, let list) = $1 { $0.updateValue(list, forKey: query) } }
+        reduce(into: [:]) { found, effect in
+            guard case .resolved(let query, var list) = effect else { return }
+            list?.memberName = nil
+            found.updateValue(list, forKey: query)
+        }
     }
 }

@@ -227,7 +227,9 @@ extension GossipStateMachine {
         case .surveyPoll(let name):
             connectivity.clusterWideSurvey?.receive(content.connectivityResponse, senderNameHash: name, now: time)
         case .peerLookup(let name, let search):
-            peerResolver.receive(content.nameResponses, from: name, batchID: search, now: time)
+            var results: [PeerServiceDiscoveryResult.Query: PeerServiceDiscoveryResult] = content.nameResponses
+            for query in content.nameResponses.keys { results[query]?.memberName = sender.name }
+            peerResolver.receive(results, from: name, batchID: search, now: time)
         case .certificates(let name): pendingEffects.append(.certificates(content.certificates, of: name))
         case .linkCheck: finishLinkCheckTCPProbe(id, didRespond: true)
         case .sync: antiEntropy.transferCompleted()

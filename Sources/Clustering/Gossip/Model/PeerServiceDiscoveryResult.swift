@@ -49,6 +49,8 @@ package struct PeerServiceDiscoveryResult: Sendable, Equatable {
     package var services: [SRVEntry]
     /// The raw backend list fetched from a URL.
     package var backendListBody: [UInt8]
+    /// The member that sent the result, which the receiver fills in.
+    package var memberName: String?
 
     package init(age: Duration, addresses: [[UInt8]] = [], services: [SRVEntry] = [], backendListBody: [UInt8] = []) {
         self.age = age

@@ -29,6 +29,10 @@ struct CachedDiscoveryResult<Value: Sendable & Equatable>: Sendable {
     private(set) var hasCompletedLookup = false
     /// Whether this node or another cluster member ever got a result from the discovery source, even an empty one.
     private(set) var wasEverLoaded = false
+    /// Whether ``values`` are valid only on this host.
+    private(set) var isHostLocal: Bool = false
+    /// The member whose entries replaced this node's own, if any.
+    private var supplyingMember: String?
     /// The time of the first lookup in the current series of consecutive empty results.
     private var emptySince: ContinuousClock.Instant?
     /// The time of the first lookup failure in the current series of consecutive failures.
@@ -49,24 +53,27 @@ struct CachedDiscoveryResult<Value: Sendable & Equatable>: Sendable {
         hasCompletedLookup = true
         if case .failed = result { wasEverLoaded = wasEverLoaded || fromPeers != nil } else { wasEverLoaded = true }
         switch result {
-        case .found(let found, _) where !found.isEmpty:
-            values = found
-            lastSuccessTime = now
+        case .found(let found, _) where !found.isEmpty, .foundLocally(let found, _) where !found.isEmpty:
+            (values, lastSuccessTime, supplyingMember) = (found, now, nil)
+            if case .foundLocally = result { isHostLocal = true } else { isHostLocal = false }
             (lastLookupFailure, emptySince, failingSince) = (nil, nil, nil)
-        case .found:
+        case .found, .foundLocally:
             recordEmptyResult("the list is empty", at: now, stalePolicy: stalePolicy)
         case .none(let reason, _):
             recordEmptyResult(reason, at: now, stalePolicy: stalePolicy)
         case .failed(let reason):
-            lastLookupFailure = DiscoveryLookupFailure(reason: reason, isEmptyResult: false)
             let since = failingSince ?? now
             failingSince = since
             if let fromPeers, lastSuccessTime.map({ $0 < now - fromPeers.age }) ?? true {
-                (values, lastSuccessTime) = (fromPeers.values, now - fromPeers.age)
+                // Members take turns in responding, and each change of the reason is logged.
+                if fromPeers.values != values { supplyingMember = fromPeers.memberName }
+                (values, lastSuccessTime, isHostLocal) = (fromPeers.values, now - fromPeers.age, false)
             }
             if let limit = stalePolicy.retentionWhileLookupsFail, now - max(since, lastSuccessTime ?? since) >= limit {
                 values = []
             }
+            let origin: String? = values.isEmpty ? nil : supplyingMember.map { "; using the list from member \($0)" }
+            lastLookupFailure = DiscoveryLookupFailure(reason: reason + (origin ?? ""), isEmptyResult: false)
         }
         return before.0 != values || !before.1 || before.2 != wasEverLoaded
     }

@@ -176,7 +176,7 @@ struct DiscoverySourceCache<Key: Hashable & Sendable, Value: Sendable & Equatabl
     ) -> Duration {
         let wanted =
             switch result {
-            case .found(_, let lifetime), .none(_, let lifetime): lifetime
+            case .found(_, let lifetime), .foundLocally(_, let lifetime), .none(_, let lifetime): lifetime
             case .failed: interval.lowerBound * (1 << min(max(0, failures - 1), 10))
             }
         // Subtract up to 20% as jitter, so that lookups that started together do not stay synchronized.

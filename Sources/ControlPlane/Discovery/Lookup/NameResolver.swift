@@ -25,6 +25,8 @@ extension NameResolver {
 package enum DiscoveryResult<Value: Sendable & Equatable>: Sendable, Equatable {
     /// The lookup returned at least one value; `lifetime` is the TTL.
     case found([Value], lifetime: Duration)
+    /// The values come from a source that only this host has, such as its hosts file, so other members must not use them.
+    case foundLocally([Value], lifetime: Duration)
     /// The name does not exist or has no such records.
     ///
     /// `lifetime` is the negative TTL.

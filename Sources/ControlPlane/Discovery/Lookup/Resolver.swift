@@ -67,13 +67,13 @@ package final class Resolver: NameResolver {
     package func addresses(of name: String) async -> DiscoveryResult<ScopedIPAddress> {
         if let address = ScopedIPAddress(name) { return .found([address], lifetime: Self.defaultTTL) }
         // Use a zero TTL, because the hosts file may change at any time and is cheap to reread.
-        if let known = hostsFile.value.addresses(of: name) { return .found(known.sorted(), lifetime: .zero) }
+        if let known = hostsFile.value.addresses(of: name) { return .foundLocally(known.sorted(), lifetime: .zero) }
         let result = await trySearchDomains(name, recordDescription: "address", using: queryAddresses) {
             $0.addresses.sortedUnique
         }
         if case .found = result { return result }
         let known = await systemResolver.addresses(of: name, timeout: Self.systemResolverTimeout)
-        return known.isEmpty ? result : .found(known.sorted(), lifetime: Self.defaultTTL)
+        return known.isEmpty ? result : .foundLocally(known.sorted(), lifetime: Self.defaultTTL)
     }
 
     /// Looks up the SRV records of a name, using DNS only.

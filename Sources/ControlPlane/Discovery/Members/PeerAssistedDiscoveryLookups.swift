@@ -8,8 +8,11 @@ package struct DiscoveryEntriesWithAge<Value: Sendable & Equatable>: Sendable, E
     package var values: [Value]
     /// The time since the last successful discovery lookup returned these entries.
     package var age: Duration
+    /// The member that supplied the entries, or nil for this node's own.
+    package var memberName: String?
 
-    package init(values: [Value], age: Duration) {
+    package init(values: [Value], age: Duration, memberName: String? = nil) {
+        self.memberName = memberName
         self.values = values
         self.age = age
     }
@@ -43,9 +46,9 @@ package struct PeerAssistedDiscoveryLookups: Sendable {
 }
 
 extension CachedDiscoveryResult {
-    /// The cached entries and their current age, or nil if there are none.
+    /// The cached entries and their current age, or nil if there are none that other members may use.
     func entriesWithAge(at now: ContinuousClock.Instant) -> DiscoveryEntriesWithAge<Value>? {
-        guard let lastSuccessTime, !values.isEmpty else { return nil }
+        guard let lastSuccessTime, !values.isEmpty, !isHostLocal else { return nil }
         return DiscoveryEntriesWithAge(values: values, age: now - lastSuccessTime)
     }
 }

@@ -171,7 +171,7 @@ struct RolloutValidator: Sendable {
             for name in hostNames.sorted().prefix(1_024) {
                 group.addTask {
                     switch await self.nameResolver.addresses(of: name) {
-                    case .found: (name, nil)
+                    case .found, .foundLocally: (name, nil)
                     case .none(let reason, _), .failed(let reason): (name, reason)
                     }
                 }
