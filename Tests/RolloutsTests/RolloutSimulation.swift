@@ -112,13 +112,14 @@ struct RolloutSimulation {
         at name: String = "a",
         watch: UInt64 = 60,
         flags: Rollout.Flags = [],
+        without: Set<String> = [],
         isAnnounced: Bool = true
     ) throws {
         var draft = makeDraft(at: name)
         (draft.revision.bundleHash, draft.options.observationMilliseconds) = (hash, watch * 1_000)
         draft.options.minCanaryRequests = traffic.rate == 0 ? 0 : min(500, Int(watch) * 10)
         let (statuses, now) = (sync(name), now(at: name))
-        try nodes[name]?.machine.beginRollout(draft, statuses, flags: flags, now: now)
+        try nodes[name]?.machine.beginRollout(draft, statuses, flags: flags, omittedHosts: without, now: now)
         if isAnnounced { sync(name) }
     }
 

@@ -30,4 +30,24 @@ import Testing
     @Test func a_host_that_dies_after_a_successful_validation_is_skipped() throws {
         #expect(try rollOut(killing: "b", isInvalid: false).served == ["second"])
     }
+
+    @Test(arguments: ["a", "c"])
+    func a_full_disk_vetoes_a_rollout_unless_its_host_is_omitted(host: String) throws {
+        var simulation = RolloutSimulation(traffic: .init(rate: 0))
+        try simulation.rollOut("first")
+        simulation.nodes[host]?.isDiskFull = true
+        try simulation.rollOut("second")
+        #expect(simulation.served == ["first"])
+        try simulation.begin("second", watch: 0, without: [host])
+        #expect(simulation.current?.hosts.contains(host) == false)
+        simulation.settle()
+        #expect(simulation.current?.state == .done && simulation.served == ["second"])
+    }
+
+    @Test func a_rollout_cannot_omit_all_hosts_or_bypass_a_running_one() throws {
+        var simulation = RolloutSimulation(traffic: .init(rate: 0))
+        #expect(throws: RolloutStateMachine.Rejection.self) { try simulation.begin("first", without: ["a", "b", "c"]) }
+        try simulation.begin("first", without: ["b", "c"])
+        #expect(throws: RolloutStateMachine.Rejection.self) { try simulation.begin("second", without: ["a"]) }
+    }
 }

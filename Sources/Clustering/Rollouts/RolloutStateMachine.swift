@@ -166,17 +166,19 @@ package struct RolloutStateMachine: Sendable {
     ///   - draft: The rollout with a random ID and its hash, options, origin and start time set.
     ///   - statusesByNode: The statuses of all live nodes, whose histories have been merged.
     ///   - flags: The flags of the rollout.
+    ///   - omittedHosts: The hosts to treat as offline; they catch up with the committed revision when they can.
     ///   - now: The monotonic time.
     /// - Throws: If a rollout is already running or no host participates.
     package mutating func beginRollout(
         _ draft: Rollout,
         _ statusesByNode: [String: RolloutNodeStatus],
         flags: Rollout.Flags = [],
+        omittedHosts: Set<String> = [],
         now: UInt64
     )
         throws(Rejection)
     {
-        let nodes = statusesByNode.values.filter(\.hasRolloutsEnabled)
+        var nodes: [RolloutNodeStatus] = statusesByNode.values.filter(\.hasRolloutsEnabled)
         if let current = history.runningRollout,
             nodes.contains(where: { current.hosts.contains($0.host) })
         {
@@ -188,6 +190,8 @@ package struct RolloutStateMachine: Sendable {
         guard !nodes.isEmpty else {
             throw Rejection(message: "no host accepts rollouts; set rollout: true in each host's local file")
         }
+        nodes.removeAll { omittedHosts.contains($0.host) }
+        guard !nodes.isEmpty else { throw Rejection(message: "--without leaves no host to roll out to") }
         var rollout = nextRollout(from: draft, flags: flags)
         rollout.steps = Self.planSteps(for: nodes)
         // Hosts without listeners get no requests, so there is nothing to observe.

@@ -227,7 +227,7 @@ final class StateProbe: Sendable {
         let bundle = try ConfigurationBundle(path: try self.root.write("site.yaml", yaml), in: DiskEnvironment())
         var options = Rollout.Options()
         (options.observationMilliseconds, options.minCanaryRequests) = (0, 0)
-        var report = try admin.rollOut(.bundle(try admin.upload(bundle), []), options)
+        var report = try admin.rollOut(.bundle(try admin.upload(bundle), [], omittedHosts: []), options)
         try await self.until("the rollout") {
             report = try admin.read(RolloutsDocument.self, at: AdminClient.rolloutsPath)
             return report.rollouts[0].state != "running" && report.members.allSatisfy { $0.hasUnsavedHistory == nil }

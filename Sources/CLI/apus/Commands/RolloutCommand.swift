@@ -42,6 +42,9 @@ struct RolloutCommand: ParsableCommand {
         )
         var allowResponseChange = false
 
+        @Option(help: ArgumentHelp("Leave out a host, as if it were offline. Repeatable.", valueName: "host"))
+        var without: [String] = []
+
         @Option(help: "A description of the change, shown by apus rollout list.")
         var note = ""
 
@@ -50,10 +53,12 @@ struct RolloutCommand: ParsableCommand {
                 try Rollout.Options(watch: watch, requests: requests, note: note),
                 try ConfigurationBundle.loadOrExit(file)
             )
+            let flags: Rollout.Flags = allowResponseChange ? .allowsResponseChange : []
             let report = try admin.withClient(timeout: adminRequestTimeout) {
-                try $0.rollOut(.bundle($0.upload(bundle), allowResponseChange ? .allowsResponseChange : []), options)
+                try $0.rollOut(.bundle($0.upload(bundle), flags, omittedHosts: Set(without)), options)
             }
-            guard let result = try RolloutProgressPrinter(admin: admin).followRollout(from: report),
+            let omission: RolloutOmission = RolloutOmission(requested: Set(without), in: report)
+            guard let result = try RolloutProgressPrinter(admin: admin, omission: omission).followRollout(from: report),
                 result.rollout.state == "done",
                 result.isServedByAllRespondingNodes, result.hasReachedAllHosts
             else { throw ExitStatus.failed }

@@ -20,20 +20,12 @@ struct RolloutProgressPrinter {
     }
 
     let admin: AdminAddressOption
+    var omission: RolloutOmission = RolloutOmission()
 
     /// Follows the rollout and returns its outcome, or nil if another rollout superseded it.
     func followRollout(from initialReport: RolloutsDocument) throws -> Outcome? {
         let client = try admin.client(timeout: .seconds(10))
-        for member in initialReport.members
-        where member.participation != .participating && member.isPresumedGone != true {
-            let node = "\(member.name) on \(member.host)"
-            // An unresponsive member may still be taking part in the rollout, so do not report it as skipped.
-            printLine(
-                member.participation == .unresponsive
-                    ? "no response yet from \(node)"
-                    : "skipped: \(node), which serves its \(ReportFormatter.servedRevisionLabel(of: member))"
-            )
-        }
+        printSkippedMembers(in: omission.removingMembers(from: initialReport))
         var (report, printedSteps) = (initialReport, -1)
         var (lastResponse, shown) = (ContinuousClock.now, ContinuousClock.now)
         var convergence: RolloutConvergenceMonitor = .init()
@@ -60,8 +52,10 @@ struct RolloutProgressPrinter {
                 return nil
             }
             if rollout.state != "running" {
-                if convergence.isFinal(report, now: .now) {
-                    return printResult(of: rollout, startedStepCount: startedStepCount, in: report)
+                let included: RolloutsDocument = omission.removingMembers(from: report)
+                if convergence.isFinal(included, now: .now) {
+                    for line in omission.warnings(for: report) { Console.printError(TextSanitizer.sanitize(line)) }
+                    return printResult(of: rollout, startedStepCount: startedStepCount, in: included)
                 }
             } else if isNodeResponding, let progress = report.progressDescription, .now - shown >= .seconds(5) {
                 printLine("rollout \(rollout.revisionNumber): \(progress)")
@@ -83,6 +77,19 @@ struct RolloutProgressPrinter {
                 )
                 throw ExitStatus.failed
             }
+        }
+    }
+
+    private func printSkippedMembers(in report: RolloutsDocument) {
+        for line in omission.notices { printLine(line) }
+        for member in report.members where member.participation != .participating && member.isPresumedGone != true {
+            let node = "\(member.name) on \(member.host)"
+            // An unresponsive member may still be taking part in the rollout, so do not report it as skipped.
+            printLine(
+                member.participation == .unresponsive
+                    ? "no response yet from \(node)"
+                    : "skipped: \(node), which serves its \(ReportFormatter.servedRevisionLabel(of: member))"
+            )
         }
     }
 
@@ -119,6 +126,9 @@ struct RolloutProgressPrinter {
 
     private func printResult(of rollout: RolloutReport, startedStepCount: Int, in report: RolloutsDocument) -> Outcome {
         for reason in rollout.reasons ?? [] { Console.printError(TextSanitizer.sanitize(reason)) }
+        if let suggestion = RolloutOmission.suggestion(after: rollout, in: report) {
+            Console.printError(TextSanitizer.sanitize(suggestion))
+        }
         printMemberProblems(in: report)
         let behind = report.membersOnOutdatedRevision.map(\.host)
         let unreached = report.unreachedHosts

@@ -71,12 +71,14 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
         package var storageError: String?
         /// True if the member has been dead for so long that no command fails without it, and otherwise nil.
         package var isPresumedGone: Bool?
+        /// Whether the member is ready; nil unless it takes part in rollouts.
+        package var isReady: Bool?
 
         private enum CodingKeys: String, CodingKey {
             case name, host, participation = "part", servedRevision = "serves", errors, hasUnsavedHistory = "unsaved",
                 storageError =
                 "storage_error"
-            case isPresumedGone = "presumed_gone"
+            case isPresumedGone = "presumed_gone", isReady = "ready"
         }
 
         package init(
@@ -86,8 +88,10 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
             servedRevision: Int? = nil,
             errors: [String]? = nil,
             hasUnsavedHistory: Bool? = nil,
-            storageError: String? = nil
+            storageError: String? = nil,
+            isReady: Bool? = nil
         ) {
+            self.isReady = isReady
             (self.hasUnsavedHistory, self.storageError) = (hasUnsavedHistory, storageError)
             (self.name, self.host, self.participation, self.servedRevision, self.errors) = (
                 name, host, participation, servedRevision, errors
@@ -135,8 +139,8 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
 
 /// The configuration that an operator wants to roll out.
 package enum RolloutTargetConfiguration: Sendable, Equatable {
-    /// An uploaded configuration bundle, identified by its hash.
-    case bundle(String, Rollout.Flags)
+    /// An uploaded configuration bundle, identified by its hash, for all hosts but the omitted ones.
+    case bundle(String, Rollout.Flags, omittedHosts: Set<String>)
     /// Rolls back to the configuration revision with this number.
     ///
     /// Nil selects the previous revision, or aborts a running rollout.

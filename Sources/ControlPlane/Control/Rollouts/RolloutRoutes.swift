@@ -29,10 +29,12 @@ enum RolloutRoutes {
         var author: String
         var note: String
         var allowsResponseChange: Bool?
+        var omittedHosts: [String]?
 
         private enum CodingKeys: String, CodingKey {
             case bundleHash = "hash", rollbackRevision = "number", observationTime = "watch", minCanaryRequests =
                 "requests", author = "by", note, allowsResponseChange = "allow_response_change"
+            case omittedHosts = "without"
         }
     }
 
@@ -97,7 +99,8 @@ enum RolloutRoutes {
             + (request.peerAddress.map { " by token from \($0)" } ?? "")
         options.note = TextSanitizer.sanitize(startRequest.note, maxBytes: 500)
         let flags: Rollout.Flags = startRequest.allowsResponseChange == true ? .allowsResponseChange : []
-        return (startRequest.bundleHash.map { .bundle($0, flags) } ?? .rollback(startRequest.rollbackRevision), options)
+        guard let hash = startRequest.bundleHash else { return (.rollback(startRequest.rollbackRevision), options) }
+        return (.bundle(hash, flags, omittedHosts: Set(startRequest.omittedHosts ?? [])), options)
     }
 }
 
@@ -129,8 +132,9 @@ extension AdminClient {
             note: options.note
         )
         switch content {
-        case .bundle(let hash, let flags):
+        case .bundle(let hash, let flags, let omittedHosts):
             startRequest.bundleHash = hash
+            startRequest.omittedHosts = omittedHosts.isEmpty ? nil : omittedHosts.sorted()
             startRequest.allowsResponseChange = flags.contains(.allowsResponseChange)
         case .rollback(let number): startRequest.rollbackRevision = number
         }

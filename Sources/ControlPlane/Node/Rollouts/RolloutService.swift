@@ -283,7 +283,8 @@ extension RolloutService: RolloutCommandHandler {
                 servedRevision: status.servedRevision?.number,
                 errors: errors,
                 hasUnsavedHistory: status.hasUnsavedHistory ? true : nil,
-                storageError: status.storageError
+                storageError: status.storageError,
+                isReady: status.hasRolloutsEnabled ? status.isReady : nil
             )
         }
         let progress = statuses.sorted { $0.key < $1.key }.compactMap(\.value.progressDescription).first
@@ -346,9 +347,9 @@ extension RolloutService: RolloutCommandHandler {
         let result = self.updateState { machine -> Result<UInt64?, RolloutCommandError> in
             do throws(RolloutStateMachine.Rejection) {
                 switch content {
-                case .bundle(let hash, let flags):
+                case .bundle(let hash, let flags, let omitted):
                     draft.revision.bundleHash = hash
-                    try machine.beginRollout(draft, statuses, flags: flags, now: Self.now)
+                    try machine.beginRollout(draft, statuses, flags: flags, omittedHosts: omitted, now: Self.now)
                 case .rollback(let number):
                     guard try machine.rollBack(toRevision: number, draft, statuses, now: Self.now) else {
                         return .success(nil)
@@ -368,11 +369,12 @@ extension RolloutService: RolloutCommandHandler {
         async throws(RolloutCommandError)
     {
         switch content {
-        case .bundle(let hash, _):
+        case .bundle(let hash, _, let omitted):
             guard await self.agent.bundleCache.localBundle(hash: hash) != nil else {
                 throw RolloutCommandError("the upload is incomplete; try again")
             }
-            let unresponsive = self.rpc.membersWithEncryptedRPC.filter { statuses[$0] == nil }
+            let exempt: Set<String> = try self.rpc.memberNames(onHosts: omitted, localHost: self.agent.hostName)
+            let unresponsive = self.rpc.membersWithEncryptedRPC.filter { statuses[$0] == nil && !exempt.contains($0) }
             guard unresponsive.isEmpty else {
                 throw RolloutCommandError(
                     "\(unresponsive.joined(separator: ", ")) did not respond and may be starting or failing; try again"
