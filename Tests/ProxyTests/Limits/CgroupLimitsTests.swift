@@ -37,4 +37,13 @@ struct CgroupLimitsTests {
         ])
         #expect(group.coreLimit == 3 && group.memoryLimit?.bytes == 7)
     }
+
+    @Test func socket_buffers_count_only_against_the_own_hard_limit() {
+        let files = ["slice/unit/memory.max": "1000", "slice/unit/memory.stat": "anon 200\nsock_x 7\nsock 300"]
+        #expect(self.group(files).socketBufferRoom(heapBytes: 100) == 200)
+        #expect(self.group(files).socketBufferRoom(heapBytes: 400) == 100)
+        #expect(self.group(files).socketBufferRoom(heapBytes: 900) == 0)
+        let others = ["slice/unit/memory.max": "max", "slice/unit/memory.high": "1000", "slice/memory.max": "1000"]
+        #expect(self.group(others).socketBufferRoom(heapBytes: 100) == nil)
+    }
 }

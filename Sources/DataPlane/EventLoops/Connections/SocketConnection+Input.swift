@@ -28,6 +28,7 @@ extension SocketConnection {
         /// Whether the kernel may delay the ACK of the first bytes received, as it does when a request is sent right
         /// after the TCP handshake.
         var delaysAcknowledgement = false
+        var bufferCap: SocketBufferCap = SocketBufferCap()
         /// One bit for each of the last two reads, which is set if the read was large.
         private var recentBulkReads: UInt8 = 0
 
@@ -67,6 +68,7 @@ extension SocketConnection {
         case .bytes(let bytes):
             self.input.isReadPending = false
             self.input.recordRead(byteCount: bytes.readableBytes)
+            self.limitReceiveBuffer(after: bytes.readableBytes)
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).
             let isSocketDrained =
                 bytes.readableBytes < SocketReceiveBuffers.maxReadBytes && !self.input.shortReadMayLeaveData

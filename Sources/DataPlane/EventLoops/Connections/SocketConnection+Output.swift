@@ -20,6 +20,7 @@ extension SocketConnection {
         var pendingClose = PendingClose.none
         /// Whether the socket's write side is closed.
         var isClosed = false
+        var bufferCap: SocketBufferCap = SocketBufferCap()
     }
 
     /// The kind of close to perform once all bytes are sent.
@@ -76,6 +77,7 @@ extension SocketConnection {
     /// Returns the accepted byte count if the rest must be queued, otherwise nil.
     private func sendReturningPartialCount(_ bytes: UnsafeRawBufferPointer) -> Int? {
         guard self.permit == nil || self.checkPermit() else { return nil }
+        self.limitSendBuffer(before: bytes.count)
         let sent = Glibc.send(self.socket, bytes.baseAddress, bytes.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
         guard sent < bytes.count else { return nil }
         guard sent >= 0 || errno == EAGAIN || errno == EINTR else {
@@ -119,6 +121,7 @@ extension SocketConnection {
         self.sendBatchedWriteIfAny()
         guard self.acceptsWrites, !self.isConnecting else { return .full }
         guard self.output.queue.isEmpty, !self.output.isSendBufferFull else { return self.pauseSendFileUntilWritable() }
+        self.limitSendBuffer(before: byteRange.count)
         var offset = off_t(byteRange.lowerBound)
         let sent = sendfile(self.socket, file.descriptor, &offset, byteRange.count)
         guard sent < 0 else { return sent > 0 ? .sent(sent) : .failed }
@@ -145,6 +148,7 @@ extension SocketConnection {
         let flags = self.output.pendingClose == .none ? 0 : CInt(MSG_MORE)
         while !self.output.queue.isEmpty {
             guard self.permit == nil || self.checkPermit() else { return }
+            self.limitSendBuffer(before: self.output.queue.byteCount)
             switch self.output.queue.send(to: self.socket, flags: flags) {
             case .all, .failure(EINTR): break
             case .partial, .failure(EAGAIN):

@@ -19,6 +19,8 @@ extension SocketConnection {
         // A short read may mean that the pipe is full, so the socket still counts as readable.
         self.input.isReadPending = false
         self.input.recordRead(byteCount: count)
+        self.limitReceiveBuffer(after: count)
+        target.limitSendBuffer(before: count)
         target.send(count, from: pipe)
         self.delegate?.spliced(byteCount: count)
         if self.socket >= 0 { self.delegate?.readCompleted() }

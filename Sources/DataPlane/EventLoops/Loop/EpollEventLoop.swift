@@ -57,6 +57,8 @@ package final class EpollEventLoop: @unchecked Sendable {
     let inputBuffers = SocketReceiveBuffers()
     let writeBatcher = WriteBatcher()
     let splicePipe: SplicePipe = SplicePipe()
+    /// The limit on the kernel buffers of this loop's connections; to be set before the first one opens.
+    package var socketBufferBudget: SocketBufferBudget?
     private var isShuttingDown = false
     private var readLagTracker = SocketReadLagTracker()
     /// The number of epoll events in the current event loop iteration.

@@ -18,6 +18,22 @@ struct CgroupLimits {
         return limits.compactMap(\.self).min().map { (max(1, $0), limits.first == $0) }
     }
 
+    /// Returns the bytes that socket buffers may claim until the next measurement, or nil if they are not limited.
+    ///
+    /// Only `memory.max` of the process's own group counts: cgroup v2 charges the buffers to it and cannot reclaim them.
+    /// They get half of the room below 90% of it, since the transfers that fill them need heap too.
+    func socketBufferRoom(heapBytes: Int) -> Int? {
+        guard let directory = self.directories(ofController: "memory").first,
+            let limit = self.firstLineFields(in: "\(directory)/memory.max").first.flatMap({ Int($0) })
+        else { return nil }
+        let lines: [String] = self.readLines("\(directory)/memory.stat")
+        func bytes(_ key: String) -> Int {
+            lines.first { $0.hasPrefix(key + " ") }.flatMap { Int($0.dropFirst(key.count + 1)) } ?? 0
+        }
+        // The group's `anon` includes other instances in the same container.
+        return max(0, limit / 10 * 9 - max(heapBytes, bytes("anon")) - bytes("sock")) / 2
+    }
+
     /// The number of cores that CPU quotas, CPU sets and the affinity mask allow, or nil if none is known.
     var coreLimit: Int? {
         let quotas = self.directories(ofController: "cpu").compactMap { directory -> Int? in

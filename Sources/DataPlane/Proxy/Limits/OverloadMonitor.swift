@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Backends
 import Base
+import EventLoops
 import Logging
 import Multiplexing
 import NIOConcurrencyHelpers
@@ -31,6 +32,7 @@ package final class OverloadMonitor: Sendable {
     let connectionSemaphore: NonBlockingSemaphore
     private let memoryGuard: MemoryGuard
     private let optionalMemory: OptionalMemory = OptionalMemory()
+    private let socketBufferBudget: SocketBufferBudget = SocketBufferBudget()
     /// The limit on idle backend connections.
     private let idlePermits: NonBlockingSemaphore = NonBlockingSemaphore()
     /// The node's adaptive connection limit and the memory limit that it depends on.
@@ -67,6 +69,7 @@ package final class OverloadMonitor: Sendable {
             worker.http2Buffers.windowBudget = capacity.windowBudget
             worker.memoryGuard = self.memoryGuard
             worker.optionalMemory = self.optionalMemory
+            worker.udpListeners?.loop.socketBufferBudget = self.socketBufferBudget
         }
         // All workers share the budgets of the first.
         if let worker = workers.first {
@@ -82,6 +85,7 @@ package final class OverloadMonitor: Sendable {
     private func applyMemoryLimit(_ bytes: Int) -> MemoryUsage {
         self.memoryGuard.setLimit(bytes)
         self.cache.setMemoryLimit(bytes)
+        self.socketBufferBudget.renew(bytes: ProcessLimits.socketBufferRoom)
         if let worker = self.workers.first {
             worker.requestBufferUsage.setLimit(min(bytes / 8, Self.maxRequestBufferBytesPerLoop * self.workers.count))
             worker.responseBufferUsage.setLimit(bytes / 4)

@@ -37,6 +37,11 @@ package enum ProcessLimits {
         return limit
     }
 
+    /// The bytes that socket buffers may claim under the cgroup's memory limit, or nil without one.
+    static var socketBufferRoom: Int? {
+        CgroupLimits(readLines: self.lines).socketBufferRoom(heapBytes: self.anonymousMemoryBytes ?? 0)
+    }
+
     /// The number of cores that the process can keep busy.
     package static var usableCoreCount: Int {
         min(System.coreCount, CgroupLimits(readLines: self.lines).coreLimit ?? .max)
