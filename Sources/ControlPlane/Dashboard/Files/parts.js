@@ -44,7 +44,8 @@ export function keep(parent, items, key, create) {
   const next = new Map();
   let place = parent.firstElementChild;
   for (const item of items) {
-    const name = key(item);
+    let name = key(item);
+    while (next.has(name)) name += "\n";
     const element = known.get(name) ?? create(item);
     next.set(name, element);
     element.update(item);
