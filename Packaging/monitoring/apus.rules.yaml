@@ -97,7 +97,7 @@ groups:
       - alert: ApusProblem
         # This rule covers the problems that no other does, including a backend that is down on only some nodes.
         expr: >-
-          max by (kind, pool) (apus_problems{kind=~"active_backend|member_blocked|configuration_source"}) > 0
+          max by (kind, pool) (apus_problems{kind=~"active_backend|member_blocked|configuration_source|revision"}) > 0
           or max by (kind, pool) (apus_problems{kind="backend_down"}) > 0 unless on (pool) ALERTS{alertname="ApusBackendDown"}
         for: 10m
         labels: {severity: warning}

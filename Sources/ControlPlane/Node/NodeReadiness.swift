@@ -52,6 +52,8 @@ final class NodeReadiness: Sendable {
     private let unloadedBackendLists: @Sendable () -> [String]?
     private let ingressController: IngressController?
     private let state = NIOLockedValueBox(State())
+    /// The finding of the ``RevisionMonitor``, which is reported but does not affect readiness.
+    let revisionProblem: NIOLockedValueBox<String?> = NIOLockedValueBox(nil)
 
     /// Creates the state of a node that is not ready yet.
     ///

@@ -18,6 +18,7 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         case noSpareHost = "no_spare_host"
         case backendList = "backend_list"
         case reload = "reload"
+        case revision = "revision"
         case memberLost = "member_lost"
         case memberBlocked = "member_blocked"
         case notReady = "not_ready"

@@ -111,6 +111,7 @@ final class RolloutAgent: Sendable {
             }
             group.addTask { await self.fetchEarlierRevisionBundles(currentState) }
             var counted = ContinuousClock.now - Self.canaryBaselineSampling.interval
+            var revisionMonitor: RevisionMonitor = RevisionMonitor()
             while (try? await Task.sleep(
                 for: self.participatesInRollouts ? .milliseconds(250) : Self.canaryBaselineSampling.interval
             ))
@@ -121,6 +122,7 @@ final class RolloutAgent: Sendable {
                 if self.participatesInRollouts, isDue || running != nil {
                     await self.sampleHealthMetrics(isCanaryBaseline: running == nil)
                 }
+                self.reportRevisionProblem(currentState(), &revisionMonitor)
                 guard isDue else { continue }
                 counted = .now
                 self.updateReadiness(targetRevision: currentState().desiredRevision)
@@ -128,6 +130,19 @@ final class RolloutAgent: Sendable {
                 self.wake()
             }
         }
+    }
+
+    private func reportRevisionProblem(_ known: RolloutStateMachine, _ monitor: inout RevisionMonitor) {
+        guard self.participatesInRollouts, self.isHistorySynced else { return }
+        let status: RolloutNodeStatus = self.state.withLockedValue { $0.status }
+        let committed: ConfigurationRevision? = known.history.stableRevision
+        let problem: String? = monitor.update(
+            missingRevision: status.servedRevision == committed ? nil : committed?.number,
+            isInRollout: known.runningRollout != nil,
+            hasStorageError: status.storageError != nil,
+            now: StatisticsSampler.now
+        )
+        self.components.readiness.revisionProblem.withLockedValue { $0 = problem }
     }
 
     /// Fetches and stores the configuration bundles of earlier revisions while no other rollout work is pending.
