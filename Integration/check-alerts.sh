@@ -16,7 +16,7 @@ source "$APUS_ROOT/Integration/support/servers.sh"
 source "$SUPPORT/checks.sh"
 
 LISTS=(missing empty wrong)
-POOLS=(checked refusing failing drained unweighted full zoned "${LISTS[@]}")
+POOLS=(checked refusing failing drained unweighted full crowded zoned "${LISTS[@]}")
 
 write_node() {
     local pool
@@ -43,6 +43,7 @@ pools:
   drained: {backends: ["$STEADY"]}
   unweighted: {backends: ["$STEADY"]}
   full: {backends: [{address: "$STEADY", max_connections: 1}], queue: {timeout: 60s}}
+  crowded: {backends: [{address: "$STEADY", max_connections: 1}], queue: {timeout: 10ms}}
 $(for pool in "${LISTS[@]}"; do echo "  $pool: {backends: {file: \"$WORK/$pool.list\"}}"; done)
 admin: {address: ["unix:$WORK/a.sock", "127.0.0.1:$METRICS"]}
 YAML
@@ -95,6 +96,7 @@ keep_asking() {
     while sleep 0.2; do
         ask refusing/tiny
         ask failing/broken
+        ask crowded/tiny
     done
 }
 
@@ -134,6 +136,7 @@ command_node weight "unweighted/$STEADY" 0
 rm "$WORK/missing.list"
 echo '[]' >"$WORK/empty.list"
 echo '<html>' >"$WORK/wrong.list"
+start slow curl --silent --output /dev/null "http://$NODE_ADDRESS/crowded/slow"
 start asking bash -c "$(declare -f keep_asking ask); NODE_ADDRESS=$NODE_ADDRESS; keep_asking"
 for _ in 1 2 3; do start slow curl --silent --output /dev/null "http://$NODE_ADDRESS/full/slow"; done
 expect_alert "a backend fails its HTTP health checks" 'ApusPoolDown checked'
@@ -143,6 +146,7 @@ expect_alert "a backend responds with errors" 'ApusErrors failing'
 expect_alert "all backends drained" 'ApusPoolDown drained'
 expect_alert "all backends have weight 0" 'ApusPoolDown unweighted'
 expect_alert "all backends are at their connection limit" 'ApusPoolFull full'
+expect_alert "a capacity limit rejects clients" 'ApusRejectsClients '
 for pool in "${LISTS[@]}"; do expect_alert "a backend list is $pool, so the previous one is used" "ApusListOutdated $pool"; done
 expect "  these pools stay up" not_raised 'ApusPoolDown (missing|empty|wrong)'
 expect_alert "a standby does not respond" 'ApusBackendDown roles'

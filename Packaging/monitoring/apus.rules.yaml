@@ -60,6 +60,14 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.pool }} fail"
           description: "`apus dashboard` shows which backends they come from."
+      - alert: ApusRejectsClients
+        # A node near a limit rejects clients in bursts, so the problem can lapse briefly.
+        expr: max by (instance, kind) (max_over_time(apus_problems{kind=~"overloaded|local_errors"}[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} rejects at least 5% of its clients ({{ $labels.kind }})"
+          description: "`apus status` names the limit or the error."
       - alert: ApusSlow
         expr: histogram_quantile(0.99, sum by (pool, le) (rate(apus_request_duration_seconds_bucket[5m]))) > 5
         for: 10m

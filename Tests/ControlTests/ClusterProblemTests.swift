@@ -81,6 +81,17 @@ struct ClusterProblemTests {
         #expect(total.findProblems().map(\.pool) == [nil, "api"])
     }
 
+    @Test("a node's rejections are listed, unless their pool is down everywhere")
+    func rejections() {
+        var other = NodeReport()
+        other.problems = [NodeProblem(.error, .localErrors, "rejected requests", pool: "api")]
+        var (up, down) = (overview(), overview([.down]))
+        up.report.add(other, fromMember: "lb-2")
+        down.report.add(other, fromMember: "lb-2")
+        #expect(lines(up) == ["error: lb-2 rejected requests"])
+        #expect(down.findProblems().map(\.kind) == ["pool_down"])
+    }
+
     @Test("a standby is no problem, but a backend that is sick or down on one member is")
     func backends() {
         var overview = overview([.up, .down])

@@ -36,8 +36,12 @@ extension ClusterOverview {
     }
 
     private var nodeProblems: [ClusterProblem] {
-        report.problems.filter { $0.kind != ClusterProblem.Kind.backendList.rawValue }.map { problem in
-            ClusterProblem(problem, [Part(problem.member, subject: "nodes"), " \(problem.text)"])
+        report.problems.compactMap { (problem: NodeProblem) -> ClusterProblem? in
+            guard problem.kind != ClusterProblem.Kind.backendList.rawValue else { return nil }
+            let pool: PoolReport? = problem.pool.flatMap { name in report.pools.first { $0.name == name } }
+            // The problem of a pool that is down already explains why every node rejects its requests.
+            if let pool, pool.backends.isEmpty || pool.hasOnlyUnusableBackends { return nil }
+            return ClusterProblem(problem, [Part(problem.member, subject: "nodes"), " \(problem.text)"])
         }
     }
 

@@ -14,6 +14,8 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         case requestsFailing = "requests_failing"
         case backendFailing = "backend_failing"
         case backendDown = "backend_down"
+        case overloaded = "overloaded"
+        case localErrors = "local_errors"
         case activeBackend = "active_backend"
         case noSpareHost = "no_spare_host"
         case backendList = "backend_list"

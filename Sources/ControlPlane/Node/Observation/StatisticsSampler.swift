@@ -33,6 +33,7 @@ final class StatisticsSampler: Service {
     private struct State {
         var rateMeter = TrafficRateMeter()
         var history = TrafficHistory()
+        var localErrors: LocalErrorMeter = LocalErrorMeter()
         /// This node's full statistics with current rates, or nil while no dashboard or `apus top` is watching.
         var report: NodeReport?
         /// This node's latest statistics, serialized to save memory while nothing polls them; used for another member's first query.
@@ -92,6 +93,7 @@ final class StatisticsSampler: Service {
             else { return false }
             sample.time = Self.now
             state.rateMeter.add(sample)
+            state.localErrors.repeatLatestSample(at: sample.time)
             return true
         }
     }
@@ -166,7 +168,8 @@ final class StatisticsSampler: Service {
         let (whole, packed, rateMeter) = self.state.withLockedValue { ($0.report, $0.packedReport, $0.rateMeter) }
         var report = whole ?? Self.unpack(packed, withRatesOf: rateMeter)
         report.sourceDiagnostics = self.dynamicSourceErrors.withLockedValue { $0 }
-        report.problems = NodeProblem.current(self.readiness, self.discovery)
+        report.problems = self.state.withLockedValue { $0.localErrors.problems }
+        report.problems += NodeProblem.current(self.readiness, self.discovery)
         report.recentLogMessages = NodeLog.shared.recentMessages.retainedMessages.map { message in
             LoggedMessage(unixSeconds: message.time, level: message.level.rawValue, text: message.text)
         }
@@ -202,15 +205,20 @@ final class StatisticsSampler: Service {
         let start = Self.now
         let isWatched = self.state.withLockedValue { start < $0.fastSamplingUntil }
         var (counted, pools, packed) = (TrafficCounterSampleBuilder(), [PoolReport](), [[UInt8]]())
+        var errors: LocalErrorMeter.Counts = LocalErrorMeter.Counts()
         var report = await self.proxy.report(includesAllBackends: isWatched) { some in
             counted.add(some)
+            errors.add(pools: some)
             if isWatched { pools += some } else { packed.append(Self.pack(NodeReport(pools: some))) }
         }
         let time = Self.now
         counted.add(report)
+        errors.add(listeners: report.listeners)
+        errors.isLimitedByMemory = self.proxy.overloadMonitor.isLimitedByMemory
         if isWatched { swap(&report.pools, &pools) } else { packed.append(Self.pack(report)) }
         self.state.withLockedValue { state in
             state.rateMeter.add(counted, at: time)
+            state.localErrors.add(errors, at: time)
             if isWatched { state.rateMeter.applyRates(to: &report) }
             (state.report, state.packedReport) = (isWatched ? report : nil, packed)
             state.sampleTask = nil

@@ -199,20 +199,19 @@ package final class OverloadMonitor: Sendable {
         }
     }
 
+    /// Whether a shortage of memory, rather than `max_connections`, is what limits the node's clients.
+    package var isLimitedByMemory: Bool {
+        self.connectionCapacity.withLockedValue { $0.connectionLimit.currentLimit < $0.connectionLimit.maximum }
+    }
+
     private func logOverload(connectionLimit limit: Int) {
         let now = PoolSupervisor.now
-        let (isDue, isMemoryShort) = self.connectionCapacity.withLockedValue { capacity in
-            (
-                capacity.throttle.allow("overload", at: now),
-                capacity.connectionLimit.currentLimit < capacity.connectionLimit.maximum
-            )
-        }
-        guard isDue else { return }
+        guard self.connectionCapacity.withLockedValue({ $0.throttle.allow("overload", at: now) }) else { return }
         self.logger.error(
             "connection limit reached; rejecting new connections with 503",
             metadata: [
                 "connections": "\(limit)",
-                "remedy": isMemoryShort ? "add memory" : "increase LimitNOFILE= or node.max_connections",
+                "remedy": self.isLimitedByMemory ? "add memory" : "increase LimitNOFILE= or node.max_connections",
             ]
         )
     }

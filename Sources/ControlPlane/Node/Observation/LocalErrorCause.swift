@@ -1,0 +1,75 @@
+import Control
+import Routing
+
+/// A way in which Apus itself fails clients.
+///
+/// Client errors, bans, rate limits, access rules and the failures of backends are none.
+enum LocalErrorCause: Int, Sendable, CaseIterable {
+    case connectionLimit
+    case handshakeLimit
+    case sessionLimit
+    case acceptFailure
+    case requestLimit
+    case resourcesExhausted
+    case backendsFull
+    case noBackend
+    case authUnavailable
+    case proxyLoop
+    case internalError
+
+    /// The causes by the names under which reports count their reasons.
+    static let byReasonName: [String: LocalErrorCause] = LocalResponseReason.allCases.reduce(into: [:]) {
+        $0["\($1.name)"] = LocalErrorCause($1)
+    }
+
+    /// Returns nil if the reason does not count as a failure of Apus.
+    init?(_ reason: LocalResponseReason) {
+        switch reason {
+        case .overloaded: self = .connectionLimit
+        case .requestLimit: self = .requestLimit
+        case .resourcesExhausted: self = .resourcesExhausted
+        case .queueFull, .queueTimeout: self = .backendsFull
+        case .noBackend: self = .noBackend
+        case .authUnavailable: self = .authUnavailable
+        case .proxyLoopDetected: self = .proxyLoop
+        case .internalError: self = .internalError
+        default: return nil
+        }
+    }
+
+    var kind: ClusterProblem.Kind {
+        switch self {
+        case .connectionLimit, .handshakeLimit, .sessionLimit, .acceptFailure, .requestLimit, .resourcesExhausted,
+            .backendsFull:
+            .overloaded
+        case .noBackend, .authUnavailable, .proxyLoop, .internalError: .localErrors
+        }
+    }
+
+    /// Whether the cause rejects new connections, which the requests on established ones must not outweigh.
+    var rejectsConnections: Bool {
+        switch self {
+        case .connectionLimit, .handshakeLimit, .sessionLimit, .acceptFailure: true
+        default: false
+        }
+    }
+
+    /// Whether the cause lies in the pool that the requests were routed to.
+    var concernsPool: Bool { self == .backendsFull || self == .noBackend }
+
+    func explanation(pool: String?, isLimitedByMemory: Bool) -> String {
+        switch self {
+        case .connectionLimit: isLimitedByMemory ? "it was short of memory" : "it was at node.max_connections"
+        case .handshakeLimit: "it was at the limit of concurrent TLS handshakes"
+        case .sessionLimit: "a UDP listener was at sessions.limit"
+        case .acceptFailure: "it could not accept connections, probably for lack of file descriptors"
+        case .requestLimit: "the node or a listener was at max_requests"
+        case .resourcesExhausted: "it ran out of file descriptors, local ports or buffers"
+        case .backendsFull: "the backends of \(pool ?? "a pool") were at max_connections"
+        case .noBackend: "\(pool ?? "a pool") had no usable backend"
+        case .authUnavailable: "the forward_auth service, JWKS source or OIDC provider was unavailable"
+        case .proxyLoop: "requests looped back to it"
+        case .internalError: "it had internal errors"
+        }
+    }
+}

@@ -1,0 +1,135 @@
+import Control
+import Statistics
+
+/// Detects that the node itself fails a twentieth of its clients, from samples of the data plane's counters.
+struct LocalErrorMeter: Sendable {
+    private static let minShare: Double = 0.05
+    private static let minErrors: Int = 5
+    /// Ten seconds, less an allowance for sampling jitter.
+    private static let longWindow: Duration = .milliseconds(9_500)
+    /// One sampling interval, which lets a problem appear and end within ten seconds.
+    private static let shortWindow: Duration = .milliseconds(4_500)
+
+    fileprivate struct Source: Hashable, Sendable {
+        var cause: LocalErrorCause
+        var pool: String?
+    }
+
+    /// A node's counters, either since startup or within a window.
+    struct Counts: Sendable {
+        fileprivate var errors: [Source: Int] = [:]
+        /// New connections and UDP sessions by listener, including rejected ones.
+        fileprivate var connections: [String: Int] = [:]
+        /// Requests by listener; a TCP connection or UDP session counts as one.
+        fileprivate var requests: [String: Int] = [:]
+        var isLimitedByMemory: Bool = false
+    }
+
+    private var samples: [(time: Duration, counts: Counts)] = []
+    /// The problems as of the latest sample.
+    private(set) var problems: [NodeProblem] = []
+
+    mutating func add(_ counts: Counts, at time: Duration) {
+        let start: Int? = self.samples.lastIndex { time - $0.time >= Self.longWindow }
+        let recentStart: Int? = self.samples.lastIndex { time - $0.time >= Self.shortWindow }
+        // Before a window is full, it begins at startup, when all counters were 0.
+        var window: Counts = counts.increase(since: start.map { self.samples[$0].counts } ?? Counts())
+        let recent: Counts = counts.increase(since: recentStart.map { self.samples[$0].counts } ?? Counts())
+        self.samples.removeFirst(start ?? 0)
+        self.samples.append((time: time, counts: counts))
+        window.isLimitedByMemory = self.samples.contains { $0.counts.isLimitedByMemory }
+        self.problems = Self.findProblems(in: window, recent: recent)
+    }
+
+    /// Records that no counter has changed.
+    mutating func repeatLatestSample(at time: Duration) {
+        if let latest = self.samples.last { self.add(latest.counts, at: time) }
+    }
+
+    private static func findProblems(in window: Counts, recent: Counts) -> [NodeProblem] {
+        func share(of causes: [LocalErrorCause]) -> Double { max(window.share(of: causes), recent.share(of: causes)) }
+        func isProblem(_ causes: [LocalErrorCause]) -> Bool {
+            causes.reduce(0) { $0 + window.errorCount(of: $1) } >= Self.minErrors && share(of: causes) >= Self.minShare
+        }
+        let ongoing: [LocalErrorCause] = LocalErrorCause.allCases.filter { recent.errorCount(of: $0) > 0 }
+        var causes: [LocalErrorCause] = ongoing.filter { isProblem([$0]) }
+        // Several causes may reach the threshold only together.
+        if causes.isEmpty, isProblem(ongoing) { causes = ongoing }
+        return causes.map { (cause: LocalErrorCause) -> NodeProblem in
+            let pool: String? = recent.mostAffectedPool(by: cause)
+            let percent: Int = max(1, Int((100 * share(of: [cause])).rounded()))
+            let clients: String = cause.rejectsConnections ? "new connections" : "requests"
+            let reason: String = cause.explanation(pool: pool, isLimitedByMemory: window.isLimitedByMemory)
+            return NodeProblem(.error, cause.kind, "rejected \(percent)% of its \(clients): \(reason)", pool: pool)
+        }
+    }
+}
+
+extension LocalErrorMeter.Counts {
+    mutating func add(pools: [PoolReport]) {
+        for pool in pools { self.add(pool.errorsByReason, pool: pool.name) }
+    }
+
+    mutating func add(listeners: [ListenerReport]) {
+        for listener in listeners {
+            self.add(listener.errorsByReason, pool: nil)
+            let rejectedSessions: Int = listener.udpStats?.dropsByReason["session_limit"] ?? 0
+            self.add(rejectedSessions, of: .sessionLimit)
+            self.add(listener.acceptFailures, of: .acceptFailure)
+            self.add(listener.handshakeFailuresByReason["limit"] ?? 0, of: .handshakeLimit)
+            self.add(listener.udpStats?.endedSessionsByReason["backends_full"] ?? 0, of: .backendsFull)
+            self.add(listener.udpStats?.endedSessionsByReason["resources_exhausted"] ?? 0, of: .resourcesExhausted)
+            self.connections[listener.name] = listener.acceptedConnections + listener.acceptFailures + rejectedSessions
+            let requests: Int = (listener.requestsByHTTPVersion ?? []).reduce(0) { $0 + $1.requests }
+            self.requests[listener.name] = listener.protocolName == "http" ? requests : listener.acceptedConnections
+        }
+    }
+
+    private mutating func add(_ errorsByReason: [String: Int], pool: String?) {
+        for (name, count) in errorsByReason {
+            if let cause = LocalErrorCause.byReasonName[name] { self.add(count, of: cause, pool: pool) }
+        }
+    }
+
+    private mutating func add(_ count: Int, of cause: LocalErrorCause, pool: String? = nil) {
+        if count > 0 { self.errors[LocalErrorMeter.Source(cause: cause, pool: pool), default: 0] += count }
+    }
+
+    fileprivate func increase(since earlier: Self) -> Self {
+        var result: Self = Self()
+        result.errors = Self.increase(from: earlier.errors, to: self.errors)
+        result.connections = Self.increase(from: earlier.connections, to: self.connections)
+        result.requests = Self.increase(from: earlier.requests, to: self.requests)
+        return result
+    }
+
+    /// Omits the counters that fell, as they do when a reload removes a listener.
+    private static func increase<Key: Hashable>(from earlier: [Key: Int], to later: [Key: Int]) -> [Key: Int] {
+        var result: [Key: Int] = [:]
+        for (key, count) in later where count > earlier[key, default: 0] {
+            result[key] = count - earlier[key, default: 0]
+        }
+        return result
+    }
+
+    fileprivate func errorCount(of cause: LocalErrorCause) -> Int {
+        self.errors.reduce(0) { $1.key.cause == cause ? $0 + $1.value : $0 }
+    }
+
+    /// Returns the fraction of clients that the causes failed.
+    fileprivate func share(of causes: [LocalErrorCause]) -> Double {
+        var share: Double = 0
+        for cause in causes {
+            let count: Int = self.errorCount(of: cause)
+            let total: Int = (cause.rejectsConnections ? self.connections : self.requests).values.reduce(0, +)
+            // A request can begin before the window and fail within it.
+            share += Double(count) / Double(max(1, count, total))
+        }
+        return share
+    }
+
+    fileprivate func mostAffectedPool(by cause: LocalErrorCause) -> String? {
+        guard cause.concernsPool else { return nil }
+        return self.errors.filter { $0.key.cause == cause }.max { $0.value < $1.value }?.key.pool
+    }
+}
