@@ -92,6 +92,20 @@ struct ClusterProblemTests {
         #expect(down.findProblems().map(\.kind) == ["pool_down"])
     }
 
+    @Test("only a failing pool states its missing capacity", arguments: [UInt64(0), 300])
+    func missingCapacity(failures: UInt64) throws {
+        var overview = overview([.up, .draining, .draining, .up, .draining], failures: failures)
+        overview.report.pools[0].backends[1].drainOverride = .init(value: true, originNode: "lb-1")
+        overview.report.pools[0].backends[2].drainReason = "health check: 404"
+        overview.report.pools[0].backends[3].weight = 0
+        overview.report.pools[0].listShrinkage = BackendListShrinkage(from: 8, to: 4, elapsedSeconds: 120)
+        overview.report = try #require(BinaryPacker.decode(NodeReport.self, in: BinaryPacker.encode(overview.report)))
+        let problem =
+            "error: 50% of the requests to api fail, most of them at b0; 2 of 4 backends are drained; "
+            + "1 of 4 backends has weight 0; its list shrank from 8 to 4, 2m 0s ago"
+        #expect(lines(overview) == (failures == 0 ? [] : [problem]))
+    }
+
     @Test("a standby is no problem, but a backend that is sick or down on one member is")
     func backends() {
         var overview = overview([.up, .down])

@@ -169,7 +169,7 @@ extension BackendReport {
     package var isDrainedOnlyByItself: Bool { drainReason != nil && activeDrainOverride == nil }
 
     /// Whether the backend has left the pool, and is listed only for its remaining requests.
-    var isRemoved: Bool { state == .draining && activeDrainOverride == nil && drainReason == nil }
+    package var isRemoved: Bool { state == .draining && activeDrainOverride == nil && drainReason == nil }
 
     /// Why the backend is down or drains itself.
     package var stateReason: String? { downReason ?? (state == .draining ? drainReason : nil) }

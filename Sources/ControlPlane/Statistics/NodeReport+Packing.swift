@@ -34,6 +34,7 @@ extension PoolReport: BinaryPackable {
         packer.packString(&configurationSource)
         packer.packOptional(&active)
         packer.packOptional(&cacheRequests)
+        packer.packOptional(&listShrinkage)
     }
 }
 

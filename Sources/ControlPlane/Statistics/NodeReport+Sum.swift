@@ -65,6 +65,7 @@ extension PoolReport {
             active?.disagreements[member] = "not_enabled"
         }
         queuedRequestCount &+= other.queuedRequestCount
+        listShrinkage = listShrinkage ?? other.listShrinkage
         traffic += other.traffic
         if var sum = other.cacheRequests {
             sum.add(cacheRequests ?? CacheRequestCounts())

@@ -19,6 +19,8 @@ package struct PoolReport: Sendable, Equatable {
     package var active: ActiveBackendReport?
     /// Nil until the pool has had a request on a caching route.
     package var cacheRequests: CacheRequestCounts?
+    /// Nil unless the list of backends has shrunk recently.
+    package var listShrinkage: BackendListShrinkage?
 
     // MARK: Local node only
 

@@ -24,12 +24,12 @@ extension PoolReport {
         let down: [BackendReport] = backends.filter { $0.state == .down && !$0.isStandby || $0.downElsewhere != nil }
         // A dynamic pool may be scaled to zero on purpose, and its samples omit the backends until it is used.
         if backends.isEmpty, configurationSource == nil {
-            return ClusterProblem(.error, .poolDown, [pool, " has no backends"])
+            return ClusterProblem(.error, .poolDown, [pool, " has no backends"] + shrinkageClause)
         }
         if hasOnlyUnusableBackends {
             let condition: String = backends.contains { $0.state == .up } ? "is up and has a weight" : "is up"
             let text: Part = " has no backend that \(condition)\(isNoNodeReady ? ", and no node is ready" : "")"
-            return ClusterProblem(.error, .poolDown, [pool, text] + list(backends))
+            return ClusterProblem(.error, .poolDown, [pool, text] + list(backends) + shrinkageClause)
         }
         var failing: [BackendReport] = backends.filter { $0.state == .up && ($0.failing != nil || $0.hasLostWeight) }
         let failures: [Part] = failureRateClause(namesBackend: failing.isEmpty)
@@ -42,7 +42,30 @@ extension PoolReport {
         let separator: [Part] = ["; "]
         let kind: ClusterProblem.Kind =
             !failures.isEmpty ? .requestsFailing : failing.isEmpty ? .backendDown : .backendFailing
-        return ClusterProblem(isError ? .error : .warning, kind, Array(clauses.joined(separator: separator)))
+        let parts: [Part] = Array(clauses.joined(separator: separator))
+        guard isError else { return ClusterProblem(.warning, kind, parts) }
+        return ClusterProblem(.error, kind, parts + drainClause + shrinkageClause)
+    }
+
+    /// Counts the backends that get no requests because of a drain or a weight of 0.
+    private var drainClause: [Part] {
+        let listed: [BackendReport] = backends.filter { !$0.isRemoved }
+        let drained: Int = listed.count { $0.state == .draining }
+        let unweighted: Int = listed.count { $0.state == .up && $0.weight == 0 }
+        var parts: [Part] = []
+        if drained > 0 {
+            parts.append("; \(drained) of \(listed.count) backends \(drained == 1 ? "is" : "are") drained")
+        }
+        if unweighted > 0 {
+            parts.append("; \(unweighted) of \(listed.count) backends \(unweighted == 1 ? "has" : "have") weight 0")
+        }
+        return parts
+    }
+
+    private var shrinkageClause: [Part] {
+        guard let change = listShrinkage else { return [] }
+        let elapsed: String = ReportFormatter.formatDuration(seconds: Double(change.elapsedSeconds))
+        return ["; its list shrank from \(change.previousCount) to \(change.count), \(elapsed) ago"]
     }
 
     /// Names the members that may not be using the backend of a `single_active` pool.

@@ -34,6 +34,7 @@ final class StatisticsSampler: Service {
         var rateMeter = TrafficRateMeter()
         var history = TrafficHistory()
         var localErrors: LocalErrorMeter = LocalErrorMeter()
+        var listSizes: BackendListSizeTracker = BackendListSizeTracker()
         /// This node's full statistics with current rates, or nil while no dashboard or `apus top` is watching.
         var report: NodeReport?
         /// This node's latest statistics, serialized to save memory while nothing polls them; used for another member's first query.
@@ -206,7 +207,10 @@ final class StatisticsSampler: Service {
         let isWatched = self.state.withLockedValue { start < $0.fastSamplingUntil }
         var (counted, pools, packed) = (TrafficCounterSampleBuilder(), [PoolReport](), [[UInt8]]())
         var errors: LocalErrorMeter.Counts = LocalErrorMeter.Counts()
-        var report = await self.proxy.report(includesAllBackends: isWatched) { some in
+        var listSizes: BackendListSizeTracker = self.state.withLockedValue { $0.listSizes }
+        listSizes.beginSample()
+        var report = await self.proxy.report(includesAllBackends: isWatched) { batch in
+            let some: [PoolReport] = listSizes.record(batch, at: start)
             counted.add(some)
             errors.add(pools: some)
             if isWatched { pools += some } else { packed.append(Self.pack(NodeReport(pools: some))) }
@@ -219,6 +223,7 @@ final class StatisticsSampler: Service {
         self.state.withLockedValue { state in
             state.rateMeter.add(counted, at: time)
             state.localErrors.add(errors, at: time)
+            state.listSizes = listSizes
             if isWatched { state.rateMeter.applyRates(to: &report) }
             (state.report, state.packedReport) = (isWatched ? report : nil, packed)
             state.sampleTask = nil
