@@ -36,7 +36,8 @@ extension NodeMetricCatalog {
         .counter("apus_backend_requests_total", "Requests sent, including retries.") { $0.requests },
         .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") { $0.failures },
         .counter("apus_backend_responses_total", "Responses received, by status class.", by: "code") {
-            $0.responses.byClass
+            // The 5xx counter starts at 0, since `rate()` would otherwise miss the first burst.
+            $0.responses.byClass.merging(["5xx": 0], uniquingKeysWith: +)
         },
         .summary("apus_backend_response_seconds", "Time from sending a request to its response head.") {
             ($0.responses.seconds, $0.responses.total)
@@ -53,12 +54,16 @@ extension NodeMetricCatalog {
 
     /// Returns the per-backend counters.
     ///
-    /// Removed backends are included, so that sums over a pool never decrease.
+    /// A backend's series end with its removal. Moving its totals to another series would make `rate()` count them again.
     private static func backendCounterFamilies(_ pools: [PoolReport]) -> [MetricFamily] {
         let former = PoolReport.removedBackendsLabel
-        let records = pools.flatMap { pool in
-            (pool.backends.map { ($0.name, $0.counts) } + [(former, pool.removedBackendCounts)]).map { name, counts in
-                ([Label("pool", pool.name), Label("backend", name)], counts)
+        var records: [([Label], BackendReport.CumulativeCounters)] = []
+        for pool in pools {
+            for backend in pool.backends where !backend.isRemoved {
+                records.append(([Label("pool", pool.name), Label("backend", backend.name)], backend.counts))
+            }
+            if pool.countsAfterRemoval != BackendReport.CumulativeCounters() {
+                records.append(([Label("pool", pool.name), Label("backend", former)], pool.countsAfterRemoval))
             }
         }
         return MetricFamily.makeFamilies(self.backendCounterMetrics, records).map { family in

@@ -1,5 +1,5 @@
 package struct PoolReport: Sendable, Equatable {
-    /// The backend name under which the counters of all removed backends are listed.
+    /// The backend name under which metrics count the work that backends finish after their removal.
     package static let removedBackendsLabel = "(former)"
 
     package var name = ""
@@ -37,6 +37,8 @@ package struct PoolReport: Sendable, Equatable {
     package var discoverySources: [DiscoverySource]?
     /// The counters of removed backends, which keep the pool's totals monotonic.
     package var removedBackendCounts = BackendReport.CumulativeCounters()
+    /// The part of ``removedBackendCounts`` that was counted after each backend's removal.
+    package var countsAfterRemoval: BackendReport.CumulativeCounters = BackendReport.CumulativeCounters()
     /// Responses by status code.
     package var responsesByStatus: [String: Int] = [:]
     /// Local error responses and aborted requests, by reason.

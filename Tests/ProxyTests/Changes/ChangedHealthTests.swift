@@ -88,6 +88,7 @@ struct ChangedHealthTests {
             #expect(try await client.response().hasPrefix("HTTP/1.1 503 "))
             #expect(node.server.criticalPoolsDown == ["main"])
             #expect(try await node.report().removedBackendCounts.requests == 1)
+            #expect(try await node.report().countsAfterRemoval.requests == 0)
         }
     }
 

@@ -29,13 +29,15 @@ struct ChangedStreamTests {
             #expect(try await other.get() == "two")
             let streams = try #require(await node.server.report().listeners.first?.tcpStatsByBackend)
             #expect(
-                streams.map(\.totalConnections).reduce(0, +) == 2 && streams.map(\.openConnections).reduce(0, +) == 2
+                streams.map(\.totalConnections).reduce(0, +) == 1 && streams.map(\.openConnections).reduce(0, +) == 2
             )
+            let former = try #require(streams.first { $0.backend == PoolReport.removedBackendsLabel })
+            #expect(former.bytesReceived > 0 && former.openConnections == 0)
             withExtendedLifetime((client, other)) {}
         }
     }
 
-    @Test("streams to a removed backend end at the drain deadline and stay in the totals")
+    @Test("streams to a removed backend end at the drain deadline, and its totals do not move")
     func deadline() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let listener = ", protocol: tcp, pool: main"
@@ -49,8 +51,7 @@ struct ChangedStreamTests {
             #expect(try await node.client().get() == "two")
             await node.change([])
             let streams = try #require(await node.server.report().listeners.first?.tcpStatsByBackend)
-            #expect(streams.map(\.totalConnections).reduce(0, +) == 2)
-            #expect(streams.map(\.bytesSent).reduce(0, +) > 0)
+            #expect(streams.allSatisfy { $0.totalConnections == 0 && $0.bytesReceived == 0 })
         }
     }
 

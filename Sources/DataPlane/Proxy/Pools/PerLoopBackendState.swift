@@ -57,7 +57,7 @@ final class PerLoopBackendState: @unchecked Sendable {
 
     /// The backend's traffic counters.
     ///
-    /// Once the backend is removed from its pool, this accesses the pool's combined counters for removed backends.
+    /// Once the backend is removed from its pool, this accesses the pool's counters of work that outlasts a removal.
     var counts: BackendTrafficCounts {
         get { self.countsBox.counts }
         set { self.countsBox.counts = newValue }
@@ -113,20 +113,23 @@ struct PerLoopBackendList {
     private(set) var backends: [PerLoopBackendState]
     /// The version of the ``PoolBackendList`` that this list reflects.
     private var listGeneration: Int
-    /// The accumulated counters of removed backends.
+    /// The sum of the counters that removed backends had at their removal.
+    private(set) var countsUntilRemoval: BackendTrafficCounts
+    /// The counters that all removed backends share from their removal on.
     private let removedBackendCountsBox: BackendTrafficCountsBox
 
     /// Creates this event loop's state for a pool's backends, carrying over their counters from before a reload.
     init(_ backendList: PoolBackendList, previous: PerLoopBackendList? = nil) {
         let former = previous?.removedBackendCountsBox ?? BackendTrafficCountsBox()
         self.removedBackendCountsBox = former
+        self.countsUntilRemoval = previous?.countsUntilRemoval ?? BackendTrafficCounts()
         self.listGeneration = backendList.generation
         var known = previous?.backendsBySharedBackendID ?? [:]
         self.backends = backendList.backends.enumerated().map { index, shared in
             let counter = known.removeValue(forKey: ObjectIdentifier(shared))?.countsBox
             return PerLoopBackendState(shared, index: index, counter: counter ?? BackendTrafficCountsBox())
         }
-        for backend in known.values { backend.mergeAndRedirectCounts(to: former) }
+        for backend in known.values { self.retireCounts(of: backend) }
     }
 
     /// Makes these unused backends count in a newer list.
@@ -137,7 +140,7 @@ struct PerLoopBackendList {
         }
     }
 
-    var removedBackendCounts: BackendTrafficCounts { self.removedBackendCountsBox.counts }
+    var countsAfterRemoval: BackendTrafficCounts { self.removedBackendCountsBox.counts }
 
     /// Switches to a new backend list.
     ///
@@ -158,19 +161,17 @@ struct PerLoopBackendList {
             return backend
         }
         let removed = before.filter { $0.indexInPool == nil }
-        for backend in removed { backend.mergeAndRedirectCounts(to: self.removedBackendCountsBox) }
+        for backend in removed { self.retireCounts(of: backend) }
         return removed
+    }
+
+    /// Keeps a removed backend's past and future counts, so that the pool's totals never decrease.
+    private mutating func retireCounts(of backend: PerLoopBackendState) {
+        self.countsUntilRemoval.add(backend.countsBox.counts)
+        backend.countsBox = self.removedBackendCountsBox
     }
 
     private var backendsBySharedBackendID: [ObjectIdentifier: PerLoopBackendState] {
         Dictionary(self.backends.map { (ObjectIdentifier($0.shared), $0) }, uniquingKeysWith: { first, _ in first })
-    }
-}
-
-extension PerLoopBackendState {
-    /// Merges a removed backend's past and future counts into `counter`, so that the pool's totals never decrease.
-    fileprivate func mergeAndRedirectCounts(to counter: BackendTrafficCountsBox) {
-        counter.counts.add(self.countsBox.counts)
-        self.countsBox = counter
     }
 }

@@ -108,7 +108,14 @@ final class PerLoopPoolState: @unchecked Sendable {
 
     /// The accumulated counters of removed backends.
     var removedBackendCounts: BackendTrafficCounts {
-        self.perLoopBackendList?.removedBackendCounts ?? BackendTrafficCounts()
+        var counts: BackendTrafficCounts = self.countsAfterRemoval
+        counts.add(self.perLoopBackendList?.countsUntilRemoval ?? BackendTrafficCounts())
+        return counts
+    }
+
+    /// The part of ``removedBackendCounts`` that was counted after each backend's removal.
+    var countsAfterRemoval: BackendTrafficCounts {
+        self.perLoopBackendList?.countsAfterRemoval ?? BackendTrafficCounts()
     }
 
     /// Installs the pool's new backend state, and retries backend selection for queued requests.

@@ -15,6 +15,8 @@ struct MergedLoopMetrics: Sendable {
     var countsByBackendID: [ObjectIdentifier: PerLoopBackendMetrics] = [:]
     /// The counters of removed backends, by pool.
     var removedBackendCountsByPool: [String: BackendTrafficCounts] = [:]
+    /// The part of those counters that was counted after each backend's removal.
+    var countsAfterRemovalByPool: [String: BackendTrafficCounts] = [:]
     var metricsByListenerName: [String: ListenerMetrics] = [:]
     var tcpTotalsByListenerName: [String: TCPStreamTotals] = [:]
     var inFlightCount = 0
@@ -38,6 +40,7 @@ struct MergedLoopMetrics: Sendable {
                 self.removedBackendCountsByPool[pool.name, default: BackendTrafficCounts()].add(
                     pool.removedBackendCounts
                 )
+                self.countsAfterRemovalByPool[pool.name, default: BackendTrafficCounts()].add(pool.countsAfterRemoval)
             }
             for backend in pool.backends {
                 let key = ObjectIdentifier(backend.backend)
@@ -87,6 +90,7 @@ private struct PerLoopMetricsSnapshot: Sendable {
         let name: String
         let metrics: PoolMetrics
         let removedBackendCounts: BackendTrafficCounts
+        let countsAfterRemoval: BackendTrafficCounts
         let backends: [PerLoopBackendMetrics]
     }
 
@@ -122,6 +126,7 @@ private struct PerLoopMetricsSnapshot: Sendable {
                 name: pool.settings.name,
                 metrics: metrics,
                 removedBackendCounts: removedBackendCounts,
+                countsAfterRemoval: pool.countsAfterRemoval,
                 backends: backends
             )
         }

@@ -249,6 +249,10 @@ extension ProxyServer {
             loopMetrics.removedBackendCountsByPool[pool.name] ?? BackendTrafficCounts(),
             supervisorState.removedBackendHealthCheckCounts
         )
+        pool.countsAfterRemoval = .init(
+            loopMetrics.countsAfterRemovalByPool[pool.name] ?? BackendTrafficCounts(),
+            HealthCheckCounters()
+        )
         if supervisorState.backendList.hasConnectionLimits {
             pool.connectionLimitMode = supervisorState.limitFallbackReason == nil ? "exact" : "approximate"
             pool.approximateLimitReason = supervisorState.limitFallbackReason

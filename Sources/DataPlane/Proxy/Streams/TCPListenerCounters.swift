@@ -26,7 +26,7 @@ struct TCPListenerCounters {
     private var countersByBackendID: [ObjectIdentifier: TCPBackendTrafficCounters] = [:]
     /// The counters of removed backends that still had connections at the last check.
     private var drainingBackendCounters: [TCPBackendTrafficCounters] = []
-    /// The accumulated counts of removed backends, by pool, so that totals never decrease.
+    /// The bytes that backends transferred after their removal, by pool.
     private var removedBackendTotalsByPool: [String: TCPBackendTrafficCounters] = [:]
 
     /// Counts a new connection to a backend, and returns the counter for its bytes and its close.
@@ -42,9 +42,10 @@ struct TCPListenerCounters {
         return counter
     }
 
-    /// Retires a removed backend's counter, which is merged into its pool's totals once it has no open connections.
+    /// Restarts a removed backend's counter, which is merged into its pool's totals once it has no open connections.
     mutating func retireCounter(ofRemovedBackend backend: SharedBackendState) {
         if let counter = self.countersByBackendID.removeValue(forKey: ObjectIdentifier(backend)) {
+            (counter.totalConnections, counter.bytesFromClients, counter.bytesToClients) = (0, 0, 0)
             self.drainingBackendCounters.append(counter)
         }
         for counter in self.drainingBackendCounters where counter.openConnections == 0 {
@@ -52,7 +53,6 @@ struct TCPListenerCounters {
                 self.removedBackendTotalsByPool[counter.poolName]
                 ?? TCPBackendTrafficCounters(poolName: counter.poolName, backend: nil)
             self.removedBackendTotalsByPool[counter.poolName] = removed
-            removed.totalConnections &+= counter.totalConnections
             removed.bytesFromClients &+= counter.bytesFromClients
             removed.bytesToClients &+= counter.bytesToClients
         }
@@ -72,11 +72,9 @@ struct TCPListenerCounters {
 
     var totals: TCPStreamTotals {
         var totals = TCPStreamTotals()
-        for counter in Array(self.countersByBackendID.values) + self.drainingBackendCounters
-            + self.removedBackendTotalsByPool.values
-        {
-            totals.add(counter)
-        }
+        for counter in self.countersByBackendID.values { totals.add(counter) }
+        for counter in self.drainingBackendCounters { totals.add(removed: counter) }
+        for counter in self.removedBackendTotalsByPool.values { totals.add(removed: counter) }
         return totals
     }
 }
@@ -107,6 +105,16 @@ struct TCPStreamTotals: Sendable {
             bytesSent: counter.bytesToClients
         )
         self.counts[key, default: Counts()].merge(counts)
+    }
+
+    /// Lists a removed backend's open connections under its name, and its bytes under the name for removed backends.
+    fileprivate mutating func add(removed counter: TCPBackendTrafficCounters) {
+        let bytes: Counts = Counts(bytesReceived: counter.bytesFromClients, bytesSent: counter.bytesToClients)
+        let former: Key = Key(pool: counter.poolName, backend: PoolReport.removedBackendsLabel)
+        self.counts[former, default: Counts()].merge(bytes)
+        guard let name = counter.backend?.name, counter.openConnections > 0 else { return }
+        let key: Key = Key(pool: counter.poolName, backend: name)
+        self.counts[key, default: Counts()].openConnections += counter.openConnections
     }
 
     mutating func merge(_ other: TCPStreamTotals) {
