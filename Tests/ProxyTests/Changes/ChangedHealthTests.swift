@@ -146,6 +146,31 @@ struct ChangedHealthTests {
         }
     }
 
+    @Test("a drain follows a server that becomes its hostname's only address", arguments: [1, 2])
+    func soleAddress(port: Int) async throws {
+        var sole = Sample.backend("app:\(port)", .host("app", port: port))
+        sole.resolvedAddresses = [.ip("127.0.0.1", port: port)]
+        let drain = BackendOverride(
+            subject: .init(pool: "main", backend: "127.0.0.1:1", property: .drain),
+            value: 1,
+            time: HybridTime(milliseconds: 1),
+            originNodeName: "lb-1"
+        )
+        let cluster = "cluster: {address: \"127.0.0.1:0\", insecure: true}"
+        let before = Sample.backend("127.0.0.1:1", .ip("127.0.0.1", port: 1))
+        try await DynamicPoolServer.run([before], more: cluster) { [sole] node in
+            try await node.server.controlLoop.submit { node.server.clusterBridge.apply([drain]) }.get()
+            await node.change([sole])
+            #expect(try await node.report().backends.map(\.state) == [port == 1 ? .draining : .up])
+            // Members keep an override while a load report lists its backend.
+            let load = try await node.server.controlLoop.submit {
+                node.server.clusterBridge.makeLoadReport(at: .seconds(1))
+            }.get()
+            let key = GossipKeyHasher.backendKey("127.0.0.1:1", inPool: "main")
+            #expect(load.essentialCounts.contains { $0.key == key } == (port == 1))
+        }
+    }
+
     @Test("pool totals never decrease when backends change")
     func sums() async throws {
         let servers = [try await NamedServer("one"), try await NamedServer("two"), try await NamedServer("three")]

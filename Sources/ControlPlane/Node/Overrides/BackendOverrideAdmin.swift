@@ -19,7 +19,8 @@ struct BackendOverrideAdmin: Sendable {
         let (subject, value) = (command.overrideSubject, command.weightOrDrainFlag)
         // An override of a configured backend that resolves to several addresses applies to all of them.
         let backends = await self.proxy.report(ofBackend: command.backend, inPool: command.pool)
-        var isKnown = backends?.isEmpty == false
+        // A backend's former name serves only to clear the overrides that were set under it.
+        var isKnown: Bool = backends?.contains { value == nil || $0.isNamed(command.backend) } == true
         // An override can be cleared even if its backend no longer exists.
         if !isKnown, value == nil {
             isKnown = await self.cluster.overrides().contains { $0.subject == subject }
@@ -37,7 +38,22 @@ struct BackendOverrideAdmin: Sendable {
         guard await self.cluster.setOverride(subject, value: value, expiry: expiry) else {
             return .unavailable("the node is starting or shutting down, or has too many overrides")
         }
+        if value == nil || subject.property == .weight, let backend = backends?.first {
+            await self.clearAddressOverrides(of: backend, replacedBy: subject)
+        }
         return await self.cluster.waitUntilOverridesSaved(.override).map { .notPersisted($0) } ?? .done
+    }
+
+    /// Clears what was set for the sole address of a hostname, which would outrank a command for that hostname.
+    private func clearAddressOverrides(of backend: BackendReport, replacedBy subject: BackendOverride.Subject) async {
+        guard backend.name == subject.backend else { return }
+        let addresses: [String] = backend.configuredEntryName == nil ? backend.otherAddresses ?? [] : [backend.address]
+        for other in await self.cluster.overrides().map(\.subject)
+        where other != subject && other.pool == subject.pool && other.property == subject.property
+            && addresses.contains(other.backend)
+        {
+            _ = await self.cluster.setOverride(other, value: nil)
+        }
     }
 
     /// Clears the oldest drains and weights of backends that no longer exist, if the table is nearly full.
