@@ -90,6 +90,11 @@ struct ClusterProblemTests {
         down.report.add(other, fromMember: "lb-2")
         #expect(lines(up) == ["error: lb-2 rejected requests"])
         #expect(down.findProblems().map(\.kind) == ["pool_down"])
+        up.report.pools[0].backends += overview([.draining]).report.pools[0].backends
+        up.report.pools[0].backends[1].drainReason = "health check: 404"
+        #expect(lines(up) == ["error: lb-2 rejected requests; 1 of 2 backends is drained"])
+        (up.report.pools[0].backends, up.report.pools[0].configurationSource) = ([], "container db")
+        #expect(lines(up) == ["error: lb-2 rejected requests"])
     }
 
     @Test("only a failing pool states its missing capacity", arguments: [UInt64(0), 300])

@@ -39,9 +39,14 @@ extension ClusterOverview {
         report.problems.compactMap { (problem: NodeProblem) -> ClusterProblem? in
             guard problem.kind != ClusterProblem.Kind.backendList.rawValue else { return nil }
             let pool: PoolReport? = problem.pool.flatMap { name in report.pools.first { $0.name == name } }
-            // The problem of a pool that is down already explains why every node rejects its requests.
-            if let pool, pool.backends.isEmpty || pool.hasOnlyUnusableBackends { return nil }
-            return ClusterProblem(problem, [Part(problem.member, subject: "nodes"), " \(problem.text)"])
+            let parts: [Part] = [Part(problem.member, subject: "nodes"), " \(problem.text)"]
+            guard let pool else { return ClusterProblem(problem, parts) }
+            // A TCP or UDP pool has no failure rate that counts rejected clients, so it may have no error itself.
+            guard pool.healthProblem(isNoNodeReady: false)?.level == .error else {
+                return ClusterProblem(problem, parts + pool.missingCapacityClause)
+            }
+            // The error of a pool that is down already explains why every node rejects its requests.
+            return pool.backends.isEmpty || pool.hasOnlyUnusableBackends ? nil : ClusterProblem(problem, parts)
         }
     }
 

@@ -44,8 +44,10 @@ extension PoolReport {
             !failures.isEmpty ? .requestsFailing : failing.isEmpty ? .backendDown : .backendFailing
         let parts: [Part] = Array(clauses.joined(separator: separator))
         guard isError else { return ClusterProblem(.warning, kind, parts) }
-        return ClusterProblem(.error, kind, parts + drainClause + shrinkageClause)
+        return ClusterProblem(.error, kind, parts + missingCapacityClause)
     }
+
+    var missingCapacityClause: [ClusterProblem.Part] { drainClause + shrinkageClause }
 
     /// Counts the backends that get no requests because of a drain or a weight of 0.
     private var drainClause: [Part] {

@@ -218,7 +218,8 @@ final class StatisticsSampler: Service {
         let time = Self.now
         counted.add(report)
         errors.add(listeners: report.listeners)
-        errors.isLimitedByMemory = self.proxy.overloadMonitor.isLimitedByMemory
+        errors.isLimitedByMemory =
+            self.proxy.overloadMonitor.isLimitedByMemory || self.proxy.overloadMonitor.isMemoryShort
         if isWatched { swap(&report.pools, &pools) } else { packed.append(Self.pack(report)) }
         self.state.withLockedValue { state in
             state.rateMeter.add(counted, at: time)
