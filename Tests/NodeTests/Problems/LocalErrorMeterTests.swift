@@ -56,6 +56,16 @@ import Testing
         #expect(problems == ["rejected 100% of its new connections: \(limit)"])
     }
 
+    @Test func only_a_lasting_and_slow_accept_queue_is_listed() {
+        var node = SampledNode()
+        (node.listener.name, node.listener.waitingClients) = ("web", 10)
+        #expect(node.step() == [])
+        #expect(node.step() == ["keeps 10 new connections waiting: listener web is at max_connections"])
+        #expect(node.step(connections: 1_000) == [])
+        node.listener.waitingClients = 4
+        #expect(node.step() == [])
+    }
+
     @Test func causes_add_up() {
         var node = SampledNode()
         #expect(node.step(requests: 100, ["request_limit": 3, "auth_unavailable": 3]).count == 2)

@@ -24,4 +24,21 @@ import Testing
             #expect(try await node.metric("apus_ready") == 1)
         }
     }
+
+    @Test func a_full_listener_reports_its_waiting_clients() async throws {
+        let admin = "admin: {address: '127.0.0.1:0'}"
+        try await serve(try Backend.responding(), listener: "max_connections: 1", rest: admin) {
+            (node: RunningNode) async throws in
+            let admitted = try node.client()
+            #expect(try admitted.get().status == 200)
+            let waiting = try (0..<5).map { _ in try node.client() }
+            for client in waiting { try client.send(Request.get("/")) }
+            let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
+            while try await !node.admin("/v1/cluster").text.contains("keeps 5 new connections waiting") {
+                if ContinuousClock.now > deadline { throw WireError.hang("waiting for the problem") }
+                #expect(try admitted.get().status == 200)
+            }
+            for client in waiting { client.close() }
+        }
+    }
 }

@@ -22,6 +22,8 @@ struct LocalErrorMeter: Sendable {
         fileprivate var connections: [String: Int] = [:]
         /// Requests by listener; a TCP connection or UDP session counts as one.
         fileprivate var requests: [String: Int] = [:]
+        /// The clients that wait for a listener's `max_connections` at the time of the sample, by listener.
+        fileprivate var waitingClients: [String: Int] = [:]
         var isLimitedByMemory: Bool = false
     }
 
@@ -34,11 +36,20 @@ struct LocalErrorMeter: Sendable {
         let recentStart: Int? = self.samples.lastIndex { time - $0.time >= Self.shortWindow }
         // Before a window is full, it begins at startup, when all counters were 0.
         var window: Counts = counts.increase(since: start.map { self.samples[$0].counts } ?? Counts())
-        let recent: Counts = counts.increase(since: recentStart.map { self.samples[$0].counts } ?? Counts())
+        let previous: Counts = recentStart.map { self.samples[$0].counts } ?? Counts()
+        let recent: Counts = counts.increase(since: previous)
         self.samples.removeFirst(start ?? 0)
         self.samples.append((time: time, counts: counts))
         window.isLimitedByMemory = self.samples.contains { $0.counts.isLimitedByMemory }
         self.problems = Self.findProblems(in: window, recent: recent)
+        // A full listener rejects nobody, so its queue must outlast a window and be long for the rate of accepts.
+        for (listener, count) in counts.waitingClients.sorted(by: { $0.key < $1.key }) {
+            let share: Double = Double(count) / Double(count + recent.connections[listener, default: 0])
+            guard min(count, previous.waitingClients[listener, default: 0]) >= Self.minErrors, share >= Self.minShare
+            else { continue }
+            let text: String = "keeps \(count) new connections waiting: listener \(listener) is at max_connections"
+            self.problems.append(NodeProblem(.error, .overloaded, text))
+        }
     }
 
     /// Records that no counter has changed.
@@ -80,6 +91,7 @@ extension LocalErrorMeter.Counts {
             self.add(listener.udpStats?.endedSessionsByReason["backends_full"] ?? 0, of: .backendsFull)
             self.add(listener.udpStats?.endedSessionsByReason["resources_exhausted"] ?? 0, of: .resourcesExhausted)
             self.connections[listener.name] = listener.acceptedConnections + listener.acceptFailures + rejectedSessions
+            if listener.waitingClients > 0 { self.waitingClients[listener.name] = listener.waitingClients }
             let requests: Int = (listener.requestsByHTTPVersion ?? []).reduce(0) { $0 + $1.requests }
             self.requests[listener.name] = listener.protocolName == "http" ? requests : listener.acceptedConnections
         }

@@ -12,6 +12,7 @@ final class InheritedSocketAcceptor: ConnectionAcceptor {
     /// While the loops lag, new connections are better left to another instance or the kernel's backlog.
     private static let maxUndispatchedConnections = 64
 
+    private let descriptor: CInt
     private let distributor: ConnectionDistributor
     private let hasFailed = Atomic(false)
     private let acceptorThread: NIOLockedValueBox<SharedSocketAcceptor?>
@@ -73,7 +74,8 @@ final class InheritedSocketAcceptor: ConnectionAcceptor {
         }
     }
 
-    private init(distributor: ConnectionDistributor, acceptState: SharedSocketAcceptState) {
+    private init(_ descriptor: CInt, distributor: ConnectionDistributor, acceptState: SharedSocketAcceptState) {
+        self.descriptor = descriptor
         self.distributor = distributor
         self.acceptState = acceptState
         self.acceptorThread = NIOLockedValueBox(nil)
@@ -97,7 +99,7 @@ final class InheritedSocketAcceptor: ConnectionAcceptor {
             policy: policy,
             connectionLimiter: connectionLimiter
         )
-        let acceptor = InheritedSocketAcceptor(distributor: distributor, acceptState: acceptState)
+        let acceptor = InheritedSocketAcceptor(socket.descriptor, distributor: distributor, acceptState: acceptState)
         var hooks = SharedSocketAcceptor.Hooks { distributor.dispatch($0) }
         hooks.shouldAccept = { acceptState.shouldAccept(at: NIODeadline.now().uptimeNanoseconds) }
         hooks.hasCapacity = { [descriptor = socket.descriptor] in
@@ -119,6 +121,8 @@ final class InheritedSocketAcceptor: ConnectionAcceptor {
     }
 
     var hasSocketFailed: Bool { self.hasFailed.load(ordering: .relaxed) }
+
+    var backlogLength: Int { StreamSocket.acceptQueueLength(in: self.descriptor) ?? 0 }
 
     /// Closes this node's descriptor, leaving queued connections to the other instances.
     func close(waitForEventLoops: () async -> Void) async {

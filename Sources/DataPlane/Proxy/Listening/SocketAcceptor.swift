@@ -68,6 +68,9 @@ final class SocketAcceptor: SocketEventSource, ConnectionAcceptor, @unchecked Se
     /// Readable from any thread.
     var hasSocketFailed: Bool { self.hasFailed.load(ordering: .relaxed) }
 
+    /// Readable from any thread.
+    var backlogLength: Int { StreamSocket.acceptQueueLength(in: self.socket.descriptor) ?? 0 }
+
     // MARK: Accepting
 
     /// The limit on accepts per event loop iteration, so that established connections are not delayed.

@@ -95,6 +95,10 @@ extension ProxyServer {
             listener.address = addresses.first { $0.name == listener.name }?.address.text ?? ""
             listener.add(counts.metricsByListenerName[listener.name] ?? ListenerMetrics())
             listener.tcpStatsByBackend = counts.tcpTotalsByListenerName[listener.name]?.report ?? []
+            for socket in secured
+            where socket.name == listener.name && socket.concurrencyLimits.connectionLimiter.remainingConnections <= 0 {
+                listener.waitingClients += socket.acceptor?.backlogLength ?? 0
+            }
             guard let tls = secured.first(where: { $0.name == listener.name })?.tls else { return listener }
             report.certificates += tls.identities.map { CertificateInUse($0, of: "listener \(listener.name)") }
             if !tls.identities.isEmpty {
