@@ -35,6 +35,15 @@ struct BackendArgumentTests {
         #expect(found.map(\.description).joined(separator: " ") == expected)
     }
 
+    @Test("an override of a sole address is cleared before its hostname")
+    func soleAddress() throws {
+        var drain = BackendOverrideReport()
+        (drain.pool, drain.backend) = ("api", "10.0.0.1:81")
+        let argument = try #require(BackendArgument(argument: "*/10.0.0.1"))
+        let found = argument.matches(in: [pool("api", [("x", "app1:81", nil)])], overrides: [drain])
+        #expect(found.map(\.backend) == ["10.0.0.1:81", "x"])
+    }
+
     @Test("a host name is up once all its addresses are, on every member that must have it")
     func members() {
         var pool = pool("web", [("a", "10.0.0.1:80", "app"), ("b", "10.0.0.2:80", "app")])

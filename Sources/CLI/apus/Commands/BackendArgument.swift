@@ -39,11 +39,11 @@ struct BackendArgument: ExpressibleByArgument, Hashable, CustomStringConvertible
                 }
             }
         }
-        for entry in overrides where (isForAllPools || entry.pool == pool) && matches(entry.backend) {
-            found.append(BackendArgument(pool: entry.pool, backend: entry.backend))
-        }
+        // Overrides under other names come first, since a command for their backend would clear them too.
+        let others: [BackendArgument] = overrides.filter { (isForAllPools || $0.pool == pool) && matches($0.backend) }
+            .map { BackendArgument(pool: $0.pool, backend: $0.backend) }.filter { !found.contains($0) }
         var seen: Set<BackendArgument> = []
-        return found.filter { seen.insert($0).inserted }
+        return (others + found).filter { seen.insert($0).inserted }
     }
 
     /// Whether the argument equals a name or address, or the host of that address.

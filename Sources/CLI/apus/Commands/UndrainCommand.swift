@@ -34,6 +34,8 @@ struct UndrainCommand: ParsableCommand {
         admin.warnOfUnreachableMembers()
         guard wait.isRequested else { return }
         let waiter: BackendWait = BackendWait(admin, timeout: wait.timeout)
+        // The drain may have named the address of a backend that is now listed under its hostname.
+        if present.isEmpty { present = target.matches(in: try admin.withClient { try $0.pools() }) }
         // A match may be a leftover drain whose backend no longer exists.
         for target in present.isEmpty ? targets : present { try waiter.untilUp(target, isAdded: false) }
     }

@@ -19,8 +19,8 @@ struct BackendOverrideAdmin: Sendable {
         let (subject, value) = (command.overrideSubject, command.weightOrDrainFlag)
         // An override of a configured backend that resolves to several addresses applies to all of them.
         let backends = await self.proxy.report(ofBackend: command.backend, inPool: command.pool)
-        // A backend's former name serves only to clear the overrides that were set under it.
-        var isKnown: Bool = backends?.contains { value == nil || $0.isNamed(command.backend) } == true
+        // A backend's other names serve only to clear the overrides that were set under them.
+        var isKnown: Bool = backends?.contains { $0.isNamed(command.backend) } == true
         // An override can be cleared even if its backend no longer exists.
         if !isKnown, value == nil {
             isKnown = await self.cluster.overrides().contains { $0.subject == subject }
