@@ -238,7 +238,25 @@ check_rollouts() {
     typed docs/rollouts.md 'apus rollout site.yaml --admin' "$watch"
     typed docs/rollouts.md 'apus rollout back'
     expect "the first backend is back" wait_until 10 bash -c 'apus pools | grep 10.0.1.10:8000'
+    check_omitted_host "$watch"
     kill_group "$node"
+}
+
+# Adds a host that rejects every revision, because the first host has taken its port.
+check_omitted_host() {
+    mkdir lb-3
+    cat >lb-3.yaml <<YAML
+node: {name: lb-3, host: lb-3, state_directory: $PWD/lb-3}
+cluster: {address: "127.0.0.1:7947", join: ["127.0.0.1:7946"], key_file: /etc/apus/cluster.key}
+admin: {address: "unix:/run/apus/lb-3.sock"}
+rollout: true
+YAML
+    start lb-3 apus run lb-3.yaml
+    expect "a second host joins" wait_until 20 bash -c 'apus rollout list | grep "lb-3.*no shared revision"'
+    expect "that host rejects a rollout" not bash -c "apus rollout site.yaml $1"
+    typed docs/rollouts.md 'apus node drain --host' '--admin unix:/run/apus/lb-3.sock'
+    typed docs/rollouts.md 'apus rollout site.yaml --without' "$1"
+    kill_group "$STARTED"
 }
 
 check_passwords() {
