@@ -150,8 +150,11 @@ broken_rollout() {
     # shellcheck disable=SC2016
     shim host2 apus 'if [ "$1" = rollout ]; then set -- "$@" --watch 0s; fi; exec /usr/bin/apus "$@"'
 }
-# New nodes do not wait for the cluster's state.
-broken_autoscaling() { configuration 's/^  key_file: .*/&\n  join_timeout: 1ms/'; }
+# The cluster loses the ban while it grows.
+broken_autoscaling() {
+    # shellcheck disable=SC2016
+    shim host1 apus 'if [ "$1" = ban ]; then set -- "$@" --for 5s; fi; exec /usr/bin/apus "$@"'
+}
 
 # Starts all hosts, since scenarios may have stopped some: faults are written to the hosts' disks.
 start_hosts() {
