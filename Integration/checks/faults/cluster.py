@@ -191,7 +191,7 @@ class Cluster:
         return [next(node for node in self.nodes if node.host == host).gossip_address for host in self.hosts]
 
     def new_node(self, is_old: bool = False, disk: str | None = None, number: int | None = None) -> Node:
-        """Returns a node on a host of its own. The number of a departed node gives it that node's name and address."""
+        """Returns a node on a separate host. The number of a departed node gives it that node's name and address."""
         number = number or next(self.unused_numbers)
         return Node(self, number, self.lan.hosts[number - 1], is_old, disk)
 

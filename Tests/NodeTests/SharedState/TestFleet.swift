@@ -4,7 +4,7 @@ import Node
 
 @testable import Harness
 
-/// A host with one node and a state directory of its own.
+/// A host with one node and its state directory.
 struct TestHost: Sendable {
     let node: RunningNode
     let name: String

@@ -73,7 +73,7 @@ struct ExchangeStateMachine {
 
     /// What to do about a failed attempt.
     enum FailureAction: Equatable {
-        /// Retry on a new connection to any backend; after a refusal, preferably to another one.
+        /// Retry on a new connection to any backend; after a refused stream, preferably to another one.
         ///
         /// A stale keep-alive connection is not a backend failure.
         case retryOnNewConnection
