@@ -277,6 +277,8 @@ struct ConfigurationReloaderTests {
             let client = try node.client()
             try client.send(Request.get("/"))
             while slow.requests.isEmpty { await Task.yield() }
+            // A node accepts clients shortly before it is ready, which must not be mistaken for its shutdown.
+            try await node.untilReady()
             let end = Task { await node.beginShutdown() }
             while try await node.admin("/readyz").status == 200 { await Task.yield() }
             try node.setFile(yaml([slow.address]))
