@@ -24,6 +24,11 @@ import Testing
         #expect(try effective("pool: api, cache: off")?.isEnabled == false)
     }
 
+    @Test(arguments: ["0.0.0.0/0", "::/0", "::ffff:0:0/96"]) func notEveryoneMayPurge(network: String) throws {
+        #expect(try load(Sample.listener("purge_from: [10.0.2.0/24, unix]")).listeners[0].purgeClients.count == 2)
+        #expect("\(failures(of: Sample.listener("purge_from: ['\(network)']")))".contains("this admits everyone"))
+    }
+
     @Test(arguments: errorCases)
     func reportsErrors(_ errorCase: ErrorCase) {
         #expect(failures(of: errorCase.yaml) == [errorCase.error])

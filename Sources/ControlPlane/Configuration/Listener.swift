@@ -24,6 +24,8 @@ package struct Listener: Sendable, Equatable {
     ///
     /// None by default, since many proxies pass these headers on from the client unchecked.
     package var trustedHeaders: [TrustedHeader] = []
+    /// The clients whose `PURGE` requests purge the cache (`purge_from`); if empty, the default, `PURGE` is forwarded.
+    package var purgeClients: [AddressRange] = []
     /// The node's name in the Via request header.
     ///
     /// None by default, because backends such as nginx do not compress responses to requests with Via.

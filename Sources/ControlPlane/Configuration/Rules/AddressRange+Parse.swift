@@ -6,8 +6,22 @@ extension ConfigurationValue {
     private static let expectedRangeDescription = "a network such as 10.0.0.0/8 or 2001:db8::/32, an address, or unix"
 
     /// Parses the value as one CIDR range or address, or as a list of them.
-    func addressRanges() -> [AddressRange] {
-        list(of: "networks such as 10.0.0.0/8", limit: Self.maxAddressRanges).compactMap { $0.addressRange() }
+    func addressRanges() -> [AddressRange] { addressRangeFields().compactMap { $0.addressRange() } }
+
+    /// Parses a list that grants a privilege, and so must not contain all IPv4 or all IPv6 addresses.
+    func restrictedAddressRanges() -> [AddressRange] {
+        let mappedIPv4: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF, 0, 0, 0, 0]
+        return addressRangeFields().compactMap { field in
+            let range: AddressRange? = field.addressRange()
+            guard case .network(let bytes, let prefix)? = range, prefix == 0 || bytes == mappedIPv4 && prefix == 96
+            else { return range }
+            field.reportExpected(Self.expectedRangeDescription, remedy: "this admits everyone; list only your servers")
+            return nil
+        }
+    }
+
+    private func addressRangeFields() -> [ConfigurationValue] {
+        list(of: "networks such as 10.0.0.0/8", limit: Self.maxAddressRanges)
     }
 
     func addressRange() -> AddressRange? {

@@ -10,7 +10,7 @@ extension Listener {
     {
         let none =
             ["limits", "tls", "http2", "http3", "upgrades", "traces", "max_connections", "max_requests", "rebalance"]
-            + downstreamProxyKeys
+            + ["purge_from"] + downstreamProxyKeys
             + ResponseSettings.configurationKeys + AccessSettings.configurationKeys
         for key in none {
             section.field(key)?.reportError("is not supported with protocol: udp; remove it")

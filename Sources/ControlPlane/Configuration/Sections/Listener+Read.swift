@@ -11,7 +11,7 @@ extension Listener {
             [
                 "socket", "address", "protocol", "routes", "pool", "limits", "timeouts", "tls", "http2", "http3",
                 "upgrades",
-                "sessions", "traces", "accept_from", "ban", "rebalance",
+                "sessions", "traces", "accept_from", "ban", "rebalance", "purge_from",
             ]
             + downstreamProxyKeys + limitSettingNames + ResponseSettings.configurationKeys
             + AccessSettings.configurationKeys
@@ -69,6 +69,7 @@ extension Listener {
             $0.readUpgradeProtocols()
         }
         listener.rebalancesConnections = section.read("rebalance", default: false) { $0.boolean() }
+        listener.purgeClients = section.field("purge_from")?.restrictedAddressRanges() ?? []
         listener.readDownstreamProxies(section)
         listener.readHTTP3(section)
         listener.readLimits(section)
