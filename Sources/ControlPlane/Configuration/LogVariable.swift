@@ -1,4 +1,24 @@
 extension Template {
+    /// A response header that the access log shows.
+    package struct ResponseHeader: Sendable, Hashable {
+        package enum Source: String, Sendable {
+            case sent = "response_header"
+            case received = "backend_header"
+        }
+
+        package let source: Source
+        /// The lowercase header name.
+        package let name: String
+
+        init?(variable: Substring) {
+            let words: [String] = variable.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
+            guard words.count == 2, let source = Source(rawValue: words[0]), NameSyntax.isHTTPToken(words[1]) else {
+                return nil
+            }
+            (self.source, self.name) = (source, words[1].lowercased())
+        }
+    }
+
     /// Template variables available only in the access log.
     ///
     /// Each is also a JSON log field, except `request`, `time_clf` and the durations in seconds.

@@ -20,6 +20,18 @@ package struct Template: Sendable, Equatable {
         case requestID
         /// `certificate_subject`: the subject of the client certificate.
         case certificateSubject
+        /// `request:method`: the request's method.
+        case method
+        /// `request:protocol`: the client's HTTP version, such as `HTTP/2`.
+        case httpVersion
+        /// `tls:version`: the TLS version of the client's connection.
+        case tlsVersion
+        /// `tls:sni`: the server name in the client's TLS handshake.
+        case serverName
+        /// `node:name`: the name of this node.
+        case nodeName
+        /// `time:unix`: the arrival time of the request, in seconds with three decimals.
+        case unixTime
         /// `header:NAME`: the value of a request header.
         case header(String)
         /// `cookie:NAME`: the value of a request cookie.
@@ -40,6 +52,8 @@ package struct Template: Sendable, Equatable {
         case value(Variable, fallback: String)
         /// An access log variable and its fallback text, written as `${name|fallback}`.
         case logged(LogVariable, fallback: String)
+        /// A response header in the access log, and its fallback text.
+        case responseHeader(ResponseHeader, fallback: String)
     }
 
     package private(set) var parts: [Part] = []
@@ -61,7 +75,9 @@ package struct Template: Sendable, Equatable {
             literal += rest[..<start.lowerBound]
             let fallback = String(inside.dropFirst(name.count + 1))
             let logged = isAccessLogFormat ? LogVariable(rawValue: String(name)) : nil
+            let header: ResponseHeader? = isAccessLogFormat ? ResponseHeader(variable: name) : nil
             if let part = logged.map({ Part.logged($0, fallback: fallback) })
+                ?? header.map({ Part.responseHeader($0, fallback: fallback) })
                 ?? Self.parseVariable(String(name)).map({ Part.value($0, fallback: fallback) })
             {
                 if !literal.isEmpty { parts.append(.text(literal)) }
@@ -78,10 +94,13 @@ package struct Template: Sendable, Equatable {
     }
 
     /// The template variables written without a `:NAME` argument, such as `${host}`.
+    ///
+    /// New names need a prefix: unknown ones are literal text, and scripts in error pages may contain `${method}`.
     static let variablesWithoutArgument: [(name: String, value: Variable)] = [
         ("client_ip", .clientAddress), ("client_port", .clientPort), ("scheme", .scheme), ("host", .host),
         ("port", .port), ("path", .path), ("query", .query), ("request_id", .requestID),
-        ("certificate_subject", .certificateSubject),
+        ("certificate_subject", .certificateSubject), ("request:method", .method), ("request:protocol", .httpVersion),
+        ("tls:version", .tlsVersion), ("tls:sni", .serverName), ("node:name", .nodeName), ("time:unix", .unixTime),
     ]
 
     /// The names of the supported template variables, formatted for error messages.

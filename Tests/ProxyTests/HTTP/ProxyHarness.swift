@@ -85,7 +85,7 @@ final class ProxyHarness {
                         index: index,
                         eventLoop: loop,
                         seed: random.next(),
-                        accessLog: log.map { PerLoopAccessLogBuffer($0) },
+                        accessLog: log.map { PerLoopAccessLogBuffer($0, nodeName: responses.nodeName) },
                         errorResponseWriter: responses,
                         wallClock: shared.clock,
                         connector: shared.connector

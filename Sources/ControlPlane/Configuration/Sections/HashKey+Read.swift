@@ -42,7 +42,9 @@ extension RateLimit {
         guard case .template(let text)? = key, let field else { return }
         let isOptional = Template(text).parts.allSatisfy { part in
             switch part {
-            case .value(.header, ""), .value(.cookie, ""), .value(.parameter, ""), .value(.query, ""): true
+            case .value(.header, ""), .value(.cookie, ""), .value(.parameter, ""), .value(.query, ""),
+                .value(.serverName, ""):
+                true
             default: false
             }
         }

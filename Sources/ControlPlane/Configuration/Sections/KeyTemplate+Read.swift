@@ -4,7 +4,7 @@ extension ConfigurationValue {
     /// The maximum number of variables per template, since each may expand to a long request value.
     private static let maxTemplateVariables = 64
 
-    /// Validates a template for a hash, map or rate limit key, rejecting capture groups and `${request_id}`.
+    /// Validates a template for a hash, map or rate limit key, rejecting capture groups, the request ID and the time.
     func validatedKeyTemplate(_ text: String) -> String? {
         let template = Template(text)
         checkVariables(in: template)
@@ -13,6 +13,7 @@ extension ConfigurationValue {
             case .group(let group):
                 reportError("${\(group)} is a regex capture group, which a lookup key cannot use; remove it")
             case .requestID: reportError("${request_id} differs for each request; remove it")
+            case .unixTime: reportError("${time:unix} differs for each request; remove it")
             default: break
             }
         }

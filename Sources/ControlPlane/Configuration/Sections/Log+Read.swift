@@ -104,7 +104,8 @@ extension Configuration.Log.AccessFormat {
             let near = NameSuggestion.closest(to: name, among: names).map {
                 "did you mean \(DiagnosticFormatter.quoted($0))?"
             }
-            let all = (names + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]).joined(separator: ", ")
+            let prefixes: [String] = ["header", "cookie", "query", "map", "response_header", "backend_header"]
+            let all = (names + prefixes.map { "\($0):NAME" }).joined(separator: ", ")
             field.reportError(
                 "\(DiagnosticFormatter.quoted("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")"
             )
@@ -112,6 +113,11 @@ extension Configuration.Log.AccessFormat {
         field.checkMapReferences(in: template)
         for case .value(.group(let group), _) in template.parts {
             field.reportError("${\(group)} is a regex capture group, which a log format cannot use; remove it")
+        }
+        for case .responseHeader(let header, _) in template.parts where header.name == "set-cookie" {
+            field.reportWarning(
+                "${\(header.source.rawValue):set-cookie} lets readers of the log take over sessions; remove it"
+            )
         }
         let values = template.parts.count { if case .text = $0 { false } else { true } }
         if values > maxVariables { field.reportError("must have at most \(maxVariables) variables, got \(values)") }

@@ -80,7 +80,7 @@ extension ConfigurationValue {
         let hasOthers = template.parts.contains { part in
             switch part {
             case .text, .value(.group, _): false
-            case .value, .logged: true
+            case .value, .logged, .responseHeader: true
             }
         }
         if hasOthers || !template.unknownVariableNames.isEmpty

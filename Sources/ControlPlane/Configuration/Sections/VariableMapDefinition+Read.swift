@@ -168,6 +168,7 @@ extension ConfigurationValue {
             case .group(let group) where !hasCaptureGroups:
                 reportError("${\(group)} is a capture group, which only 'regex' entries have; remove it")
             case .requestID: reportError("${request_id} is not available in maps; remove it")
+            case .unixTime: reportError("${time:unix} is not available in maps; remove it")
             default: break
             }
         }

@@ -28,8 +28,10 @@ package final class RequestRules: Sendable {
         "password", "cert",
     ])
     private static let forwardingPrefix: HeaderNameSet = HeaderNameSet(["x-forwarded-"])
-    /// The variables that differ between clients or requests, and would prevent all hits.
-    private static let unkeyedVariables: [Template.Variable] = [.requestID, .clientAddress, .clientPort]
+    /// The variables that differ between clients, requests or nodes, and would prevent all hits.
+    private static let unkeyedVariables: [Template.Variable] = [
+        .requestID, .clientAddress, .clientPort, .unixTime, .nodeName,
+    ]
 
     /// The other variables in headers that have an unkeyed one; the caller adds their values to the key.
     package let keyedVariables: [Template.Variable]

@@ -64,6 +64,8 @@ final class HTTPRequestDryRun {
 
     // MARK: Calls from the pipeline
 
+    var clientHello: ClientHello? { self.request.clientHello }
+
     /// Returns a filter's decision, without the filter's side effects.
     func simulateFilter(_ filter: any HTTPFilter, _ request: RequestView, _ context: FilterContext) -> FilterResult {
         self.filterChainDryRun.run(filter, request, context)

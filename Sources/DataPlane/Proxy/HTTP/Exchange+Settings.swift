@@ -17,7 +17,8 @@ extension Exchange {
             trustedProxies: connection.client.trustedHeaders.isEmpty
                 ? nil : snapshot.settings.peerPolicy.trustedProxies,
             maps: snapshot.mapEvaluator,
-            identityHeaders: self.identity.headers ?? snapshot.identityHeaders
+            identityHeaders: self.identity.headers ?? snapshot.identityHeaders,
+            environment: self
         )
     }
 

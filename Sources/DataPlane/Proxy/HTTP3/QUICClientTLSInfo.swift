@@ -15,6 +15,7 @@ final class QUICClientTLSInfo: ClientTLSInfo {
     var certificateVariables: [ClientCertificateVariable: String] { [:] }
     var serverCertificate: SNISelectedCertificate?
     var version: StaticString? { "TLSv1.3" }
+    private(set) var serverName: String?
 
     /// Checks a completed handshake's SNI name and client certificate against this listener, and returns the failure, if any.
     ///
@@ -24,6 +25,7 @@ final class QUICClientTLSInfo: ClientTLSInfo {
     {
         let snapshot = tls.snapshot
         if snapshot.rejectsServerName(serverName) { return .unknownName }
+        self.serverName = serverName
         // Record the server certificate that SNI selected, to detect misdirected requests (421). Skip clients without
         // SNI, since reconnecting would give them the same certificate.
         if serverName != nil, let choice = snapshot.selector {

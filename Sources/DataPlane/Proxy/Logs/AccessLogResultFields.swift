@@ -31,6 +31,7 @@ struct AccessLogResultFields {
     var timeToFirstByte: UInt64?
     var timeToConnect: UInt64?
     var totalDuration: UInt64 = 0
+    var responseHeaders: LoggedHeaders?
 
     /// Formats a value, or returns nil if it is absent.
     func formattedValue(of variable: Template.LogVariable) -> String? {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import HTTPWire
 import NIOCore
 import Routing
@@ -13,6 +14,8 @@ struct AccessLogTemplate: Sendable {
         /// A value captured before the line is written, given by its index, with the text to log if it is empty.
         case captured(Int, fallback: [UInt8])
         case outcomeValue(Template.LogVariable, fallback: [UInt8])
+        /// A response header, given by its index in ``responseHeaders``.
+        case responseHeader(Int, fallback: [UInt8])
     }
 
     /// A value that is captured before the line is written.
@@ -22,6 +25,7 @@ struct AccessLogTemplate: Sendable {
     }
 
     private let parts: [Part]
+    let responseHeaders: [Template.ResponseHeader]
     /// The connection-level values that are captured when a log line begins.
     private let connectionValues: [CapturedValue]
     /// The values captured from a request or from the start of a TCP stream.
@@ -42,14 +46,18 @@ struct AccessLogTemplate: Sendable {
         // Request values are stored after connection values, whose count is not known yet, so give them temporary
         // negative indices.
         var parts: [Part] = []
+        var responseHeaders: [Template.ResponseHeader] = []
         for part in template.parts {
             // An empty value becomes `-`, so that no column disappears.
             func bytes(_ fallback: String) -> [UInt8] { Array((fallback.isEmpty ? "-" : fallback).utf8) }
             switch part {
             case .text(let text):
                 parts.append(.text(Array(text.utf8)))
+            case .responseHeader(let header, let fallback):
+                parts.append(.responseHeader(responseHeaders.count, fallback: bytes(fallback)))
+                responseHeaders.append(header)
             case .value(let value, let fallback):
-                if case .clientAddress = value {
+                if [.clientAddress, .tlsVersion, .nodeName, .unixTime].contains(value) {
                     parts.append(.captured(connectionValues.count, fallback: bytes(fallback)))
                     connectionValues.append(.value(value))
                 } else {
@@ -73,6 +81,7 @@ struct AccessLogTemplate: Sendable {
             return .captured(connectionValues.count - 1 - slot, fallback: fallback)
         }
         (self.connectionValues, self.requestValues) = (connectionValues, requestValues)
+        self.responseHeaders = responseHeaders
     }
 
     // MARK: Capturing values
@@ -84,6 +93,7 @@ struct AccessLogTemplate: Sendable {
         commonLogTime: String,
         client: String,
         listener: String,
+        nodeName: String = "",
         tls: (any ClientTLSInfo)?
     ) {
         for value in self.connectionValues {
@@ -91,7 +101,12 @@ struct AccessLogTemplate: Sendable {
             case .logged(.time): Self.appendLengthPrefixed(time, to: &line)
             case .logged(.commonLogTime): Self.appendLengthPrefixed(commonLogTime, to: &line)
             case .logged(.listener): Self.appendLengthPrefixed(listener, to: &line)
-            case .logged(.tlsVersion): Self.appendLengthPrefixed(tls?.version.map { "\($0)" } ?? "", to: &line)
+            case .value(.nodeName): Self.appendLengthPrefixed(nodeName, to: &line)
+            case .value(.unixTime):
+                let time: String = TemplateVariableResolver.unixTime(milliseconds: WallClock.unixMilliseconds)
+                Self.appendLengthPrefixed(time, to: &line)
+            case .logged(.tlsVersion), .value(.tlsVersion):
+                Self.appendLengthPrefixed(tls?.version.map { "\($0)" } ?? "", to: &line)
             default: Self.appendLengthPrefixed(client, to: &line)
             }
         }
@@ -158,8 +173,8 @@ struct AccessLogTemplate: Sendable {
     func captureL4Fields(into line: inout ByteBuffer, protocolName: StaticString, serverName: String?) {
         for value in self.requestValues {
             switch value {
-            case .logged(.protocol): Self.appendLengthPrefixed("\(protocolName)", to: &line)
-            case .logged(.serverName): Self.appendLengthPrefixed(serverName ?? "", to: &line)
+            case .logged(.protocol), .value(.httpVersion): Self.appendLengthPrefixed("\(protocolName)", to: &line)
+            case .logged(.serverName), .value(.serverName): Self.appendLengthPrefixed(serverName ?? "", to: &line)
             default: Self.appendLengthPrefixed("", to: &line)
             }
         }
@@ -234,6 +249,12 @@ struct AccessLogTemplate: Sendable {
         case .captured(let index, let fallback):
             if index < capturedValues.count, capturedValues[index].readableBytes > 0 {
                 capturedValues[index].withUnsafeReadableBytes { self.write($0, to: &output) }
+                return true
+            }
+            output += fallback
+        case .responseHeader(let index, let fallback):
+            if let value = resultFields.responseHeaders?.values[index], !value.isEmpty {
+                value.withUnsafeBytes { self.write($0, to: &output) }
                 return true
             }
             output += fallback

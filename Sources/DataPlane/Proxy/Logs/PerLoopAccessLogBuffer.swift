@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import Base
 import Caching
@@ -18,14 +19,19 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
 
     let log: AccessLog
     private let template: AccessLogTemplate?
+    private let nodeName: String
+    /// The response headers that the format names.
+    let responseHeaders: [Template.ResponseHeader]
     private var bufferedLines: [UInt8] = []
     private var clock = WallClock()
     /// Whether a reload has replaced this log, so that only earlier exchanges still write to it.
     private var isReplacedByReload = false
 
-    init(_ log: AccessLog) {
+    init(_ log: AccessLog, nodeName: String = "") {
         self.log = log
         self.template = log.template
+        self.nodeName = nodeName
+        self.responseHeaders = log.template?.responseHeaders ?? []
     }
 
     // MARK: A request's line
@@ -77,6 +83,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
             commonLogTime: self.clock.commonLogTimestamp,
             client: client,
             listener: listener,
+            nodeName: self.nodeName,
             tls: tls
         )
     }
@@ -147,6 +154,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         errorDetail: InvalidResponseError? = nil,
         failedAttempts: String = "",
         trace: TraceContext? = nil,
+        responseHeaders: LoggedHeaders? = nil,
         pool: PerLoopPoolState?,
         backend: SharedBackendState?,
         requestBytes: UInt64,
@@ -171,7 +179,8 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
                 byteCounts: (requestBytes, record.bytesOut),
                 timeToRequestSent: record.elapsedNanoseconds(until: record.requestSentAt),
                 timeToFirstByte: record.elapsedNanoseconds(until: record.responseStartedAt),
-                totalDuration: total
+                totalDuration: total,
+                responseHeaders: responseHeaders
             )
             self.appendTemplateLine(line, template, outcome)
             return

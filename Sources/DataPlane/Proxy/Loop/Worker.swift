@@ -35,6 +35,7 @@ final class Worker: @unchecked Sendable {
     /// The access log for new exchanges, if any.
     private(set) var accessLog: PerLoopAccessLogBuffer?
     let errorResponseWriter: ErrorResponseWriter
+    var nodeName: String { self.errorResponseWriter.nodeName }
     let filterResources: PerLoopFilterResources
     let requestRecorder = FinishedRequestRecorder()
     let observations: ObservationBuffer
@@ -208,7 +209,7 @@ final class Worker: @unchecked Sendable {
     func setAccessLog(_ log: AccessLog?) {
         let previous = self.accessLog
         guard previous?.log !== log else { return }
-        self.accessLog = log.map { PerLoopAccessLogBuffer($0) }
+        self.accessLog = log.map { PerLoopAccessLogBuffer($0, nodeName: self.nodeName) }
         guard let previous else { return }
         previous.flushAndStopBuffering()
         self.clients.keepLoggingActiveExchanges(to: previous)

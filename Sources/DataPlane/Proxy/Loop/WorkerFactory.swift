@@ -37,7 +37,7 @@ extension Worker {
                         index: index,
                         eventLoop: datagrams.loop,
                         seed: random.next(),
-                        accessLog: log.map { PerLoopAccessLogBuffer($0) },
+                        accessLog: log.map { PerLoopAccessLogBuffer($0, nodeName: errorResponses.nodeName) },
                         errorResponseWriter: errorResponses,
                         udpListeners: datagrams
                     )

@@ -11,7 +11,12 @@ extension PerLoopAccessLogBuffer {
         let serverName = stream.clientHello?.serverName
         var line = stream.worker.buffers.take()
         defer { stream.worker.buffers.recycle(line) }
-        self.beginLine(&line, client: stream.clientInfo.addressString, listener: stream.listener.name)
+        self.beginLine(
+            &line,
+            client: stream.clientInfo.addressString,
+            listener: stream.listener.name,
+            tls: stream.clientTLS
+        )
         let isWritten = self.finishL4TemplateLine(
             &line,
             protocolName: "tcp",

@@ -22,6 +22,8 @@ protocol ClientTLSInfo: ClientCertificateIdentity {
     var serverCertificate: SNISelectedCertificate? { get set }
     /// The negotiated TLS version; nil until the handshake completes.
     var version: StaticString? { get }
+    /// The SNI name, if the client sent one.
+    var serverName: String? { get }
 }
 
 final class DownstreamTLSState: TLSConnectionState, ClientTLSInfo {
@@ -32,6 +34,7 @@ final class DownstreamTLSState: TLSConnectionState, ClientTLSInfo {
     var certificateVariables: [ClientCertificateVariable: String] = [:]
     var serverCertificate: SNISelectedCertificate?
     var version: StaticString?
+    var serverName: String?
     /// The owning connection, set only during the handshake.
     fileprivate(set) var handshakeDelegate: (any TLSHandshakeDelegate)?
     /// Whether the handshake is in progress.

@@ -25,17 +25,13 @@ extension ListenerTLS {
     func addTLSHandlers(in pipeline: ChannelPipeline.SynchronousOperations) throws -> DownstreamTLSState {
         let snapshot = self.snapshot
         let tls = DownstreamTLSState(snapshot.makeTLSHandler(snapshot.context))
-        let inspectsHello =
-            snapshot.selector != nil || !self.settings.alpnProtocols.isEmpty || self.settings.rejectsUnknownSNI
-            || snapshot.clientVerifiers != nil || !self.settings.passthroughPoolIndicesBySNI.isEmpty
-        if inspectsHello || self.issuedCertificates.awaitsALPNChallenge {
-            try pipeline.addHandler(
-                ClientHelloHandler { outcome, context in
-                    guard case .complete(let hello) = outcome else { return true }
-                    return self.admitClientHello(hello, tls, snapshot, context)
-                }
-            )
-        }
+        try pipeline.addHandler(
+            ClientHelloHandler { outcome, context in
+                guard case .complete(let hello) = outcome else { return true }
+                tls.serverName = hello.serverName
+                return self.admitClientHello(hello, tls, snapshot, context)
+            }
+        )
         try pipeline.addHandler(tls.handler)
         return tls
     }
@@ -49,7 +45,8 @@ extension ListenerTLS {
         _ snapshot: Snapshot,
         _ context: ChannelHandlerContext
     ) -> Bool {
-        if hello.alpnProtocols == [IssuedCertificates.challengeALPNProtocol], let name = hello.serverName,
+        if self.issuedCertificates.awaitsALPNChallenge,
+            hello.alpnProtocols == [IssuedCertificates.challengeALPNProtocol], let name = hello.serverName,
             let challengeContext = self.issuedCertificates.alpnChallengeContext(for: name)
         {
             do {

@@ -48,7 +48,8 @@ package final class CompiledResponseRules: Sendable {
                     index < groups.count && !groups[index].isEmpty ? Array(value[groups[index]]) : Array(fallback.utf8)
                 // A header replacement supports only regex capture groups. Any other variable yields its default value,
                 // and configuration validation warns about it.
-                case .value(_, let fallback), .logged(_, let fallback): Array(fallback.utf8)
+                case .value(_, let fallback), .logged(_, let fallback), .responseHeader(_, let fallback):
+                    Array(fallback.utf8)
                 }
             }
         }

@@ -28,6 +28,7 @@ package struct RequestView {
     package unowned(unsafe) let mapEvaluator: VariableMapEvaluator?
     /// The headers that authentication sets to identify the client; nil if the listener has none.
     package unowned(unsafe) let identityHeaders: IdentityHeaders?
+    package unowned(unsafe) let environment: (any RequestEnvironment)?
 
     /// Creates a view of the last request that `parser` parsed.
     package init(
@@ -37,7 +38,8 @@ package struct RequestView {
         identity: (any ClientCertificateIdentity)? = nil,
         trustedProxies: AddressSet? = nil,
         maps: VariableMapEvaluator? = nil,
-        identityHeaders: IdentityHeaders? = nil
+        identityHeaders: IdentityHeaders? = nil,
+        environment: (any RequestEnvironment)? = nil
     ) {
         self.parser = parser
         self.headBytes = bytes
@@ -46,6 +48,7 @@ package struct RequestView {
         self.trustedProxies = trustedProxies
         self.mapEvaluator = maps
         self.identityHeaders = identityHeaders
+        self.environment = environment
     }
 
     /// The requested host and optional port.

@@ -36,6 +36,11 @@ package struct TemplateVariableResolver {
         return values
     }
 
+    /// Formats a time for `${time:unix}`.
+    package static func unixTime(milliseconds: UInt64) -> String {
+        "\(milliseconds / 1_000).\(String(1_000 + milliseconds % 1_000).dropFirst())"
+    }
+
     /// Calls `body` with a variable's value and encoding for use in `context`, or with nil if the request lacks it.
     package func withValue(
         of variable: Template.Variable,
@@ -57,6 +62,12 @@ package struct TemplateVariableResolver {
         case .query: body(parser.request.query.isEmpty ? nil : parser.request.query.slice(of: bytes), .query)
         case .requestID: text(self.requestID)
         case .certificateSubject: text(self.request.certificateIdentity?.subject ?? "", .text)
+        case .method: body(parser.request.methodName.slice(of: bytes), .text)
+        case .httpVersion: body(self.request.environment.map { UnsafeRawBufferPointer($0.protocolName) }, .text)
+        case .tlsVersion: body(self.request.environment?.tlsVersion.map { UnsafeRawBufferPointer($0) }, .word)
+        case .serverName: text(self.request.environment?.serverName ?? "", .text)
+        case .nodeName: text(self.request.environment?.nodeName ?? "", .text)
+        case .unixTime: text(self.request.environment.map { Self.unixTime(milliseconds: $0.arrivalTime) } ?? "")
         case .header(let name): RequestHeaderLookup(name).withFirstValue(in: self.request) { body($0, .text) }
         case .cookie(let name):
             Array(name.utf8).withUnsafeBytes { name in

@@ -17,6 +17,9 @@ enum ExchangeRecorder {
             listener: connection.listener.name,
             tls: connection.clientTLS
         )
+        if !log.responseHeaders.isEmpty {
+            exchange.ensureExtras().loggedHeaders = LoggedHeaders(log.responseHeaders, redactsURLs: log.log.redactsURLs)
+        }
         return line
     }
 
@@ -70,6 +73,7 @@ enum ExchangeRecorder {
             errorDetail: lazyState?.errorDetail,
             failedAttempts: lazyState?.failedAttemptsLogValue ?? "",
             trace: trace,
+            responseHeaders: lazyState?.loggedHeaders,
             pool: exchange.pool,
             backend: exchange.backend?.shared,
             requestBytes: exchange.requestBodyReader.payloadBytes,

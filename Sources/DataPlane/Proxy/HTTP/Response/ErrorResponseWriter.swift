@@ -4,10 +4,12 @@ import Routing
 
 /// Serializes locally generated error responses, with `Proxy-Status` (RFC 9209).
 struct ErrorResponseWriter: Sendable {
+    let nodeName: String
     /// The node name as a `Proxy-Status` item: a token if possible, otherwise a quoted string.
     private let proxyStatusNodeName: String
 
     init(nodeName: String) {
+        self.nodeName = nodeName
         self.proxyStatusNodeName = Self.structuredFieldItem(nodeName)
     }
 

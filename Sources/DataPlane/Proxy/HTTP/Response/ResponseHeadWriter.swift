@@ -44,6 +44,7 @@ enum ResponseHeadWriter {
         headOffset: Int,
         body: ResponseBodyStream?
     ) {
+        defer { exchange.extras?.loggedHeaders?.record(sent: output, from: headOffset) }
         guard !exchange.filterStates.activeStates.isEmpty else { return }
         let offset = headOffset - output.readerIndex
         let bodyLength = body != nil ? 0 : output.withUnsafeReadableBytes { self.bodyLength(of: $0[offset...]) }
@@ -86,6 +87,7 @@ enum ResponseHeadWriter {
             headStart: start,
             pool: pool
         )
+        exchange.extras?.loggedHeaders?.record(sent: output, from: start)
     }
 
     /// Writes an interim (1xx) head, to which the route's header changes do not apply.
