@@ -13,7 +13,7 @@ extension Node {
         { configuration in
             var keys: [String: KeyRing] = [:]
             for pool in configuration.pools {
-                guard let sticky = pool.stickySessions, sticky.cookieName != nil else { continue }
+                guard let sticky = pool.stickySessions, sticky.taggedName != nil else { continue }
                 keys[pool.name] =
                     try sticky.keyFile.map { try ClusterKeyFile.read(at: $0) } ?? defaultKeySource(configuration)
             }

@@ -104,7 +104,7 @@ package final class PoolBackendList: Sendable {
         }
         self.stickyTable = stickyKeys.flatMap { ring in
             pool.stickySessions.flatMap {
-                $0.cookieName == nil
+                $0.taggedName == nil
                     ? nil
                     : StickyCookieTable(
                         $0,

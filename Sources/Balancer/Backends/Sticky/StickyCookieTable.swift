@@ -5,7 +5,7 @@ import Gossip
 package import HTTPWire
 package import Routing
 
-/// Maps a pool's sticky cookies to backends, identically on all nodes with the same keys and backends.
+/// Maps a pool's sticky cookies or header values to backends, identically on all nodes with the same keys and backends.
 package final class StickyCookieTable: Sendable {
     /// The maximum number of same-named cookies examined.
     ///
@@ -15,7 +15,8 @@ package final class StickyCookieTable: Sendable {
     private static let maxRemovedBackendTags = 1_024
 
     let kind: StickySettings.Kind
-    package let cookieName: [UInt8]
+    /// The name of the cookie, or the lowercase name of the header.
+    package let name: [UInt8]
     /// Hashes of the backend names, used to choose among per-address backends.
     let backendNameHashes: [UInt64]
     private let siblings: [StickySettings.Sibling]
@@ -60,20 +61,20 @@ package final class StickyCookieTable: Sendable {
     ) {
         self.kind = sticky.kind
         self.siblings = sticky.siblings
-        let name: String = sticky.cookieName ?? ""
+        let name: String = sticky.taggedName ?? ""
         self.cookieLifetimes = ([sticky.cookie] + sticky.siblings.map(\.cookie)).map { cookie in
             cookie?.ttl.map { UInt32(clamping: $0.components.seconds) }
         }
         self.cookieDomainTemplate = sticky.cookie?.domain.flatMap { CompiledTemplate($0, for: .text) }
         self.cookieAttributes = sticky.cookie.map(Self.attributes) ?? Attributes(secure: [], plain: [])
-        self.cookieName = Array(name.utf8)
+        self.name = Array(name.utf8)
         let keys: [StickyCookieSigner] = ([pool] + sticky.siblings.map(\.pool)).flatMap { pool in
             keyRing.keys.map { StickyCookieSigner(secret: $0.secret, pool: pool, cookie: name) }
         }
         self.signingKeys = keys
         self.keyRing = keyRing
         self.isClustered = isClustered
-        let before = previous?.keyRing == keyRing && previous?.cookieName == self.cookieName ? previous : nil
+        let before = previous?.keyRing == keyRing && previous?.name == self.name ? previous : nil
         let reusable: StickyCookieTable? = before?.siblings == sticky.siblings ? before : nil
         let tags = backendIndexByTag.map { backend in
             reusable?.cookieTagsByBackendName[backend.name] ?? keys.map { $0.backendTag(forName: backend.name) }
@@ -124,9 +125,12 @@ package final class StickyCookieTable: Sendable {
     /// Whether Apus issues the cookie rather than the application.
     package var isCookieIssuedByProxy: Bool { if case .cookie = self.kind { true } else { false } }
 
+    /// Whether sessions are identified by the application's header instead of a cookie.
+    package var usesHeader: Bool { if case .appHeader = self.kind { true } else { false } }
+
     // MARK: Requests
 
-    /// Reads the session from a request's cookies.
+    /// Reads the session from a request's cookies or header.
     ///
     /// `now` is in Unix seconds. `verified` is the ``StickySession/verifiedCookie`` of the connection's last request.
     package func readSession(
@@ -136,6 +140,14 @@ package final class StickyCookieTable: Sendable {
         verified: VerifiedStickyCookie? = nil
     ) -> StickySession {
         var session = StickySession()
+        if self.usesHeader {
+            guard let index = self.name.withUnsafeBytes({ parser.firstHeaderIndex(named: $0, in: bytes) }) else {
+                return session
+            }
+            session.hasHeader = true
+            self.readCookie(parser.header(index).value.slice(of: bytes), now: now, into: &session)
+            return session
+        }
         session.verifiedCookie = verified
         var candidates = 0
         for index in 0..<parser.headerCount {
@@ -143,7 +155,7 @@ package final class StickyCookieTable: Sendable {
             guard case .cookie = header.knownHeader else { continue }
             var pairs = CookiePairs(header.value.slice(of: bytes))
             while let pair = pairs.next() {
-                guard self.cookieName.withUnsafeBytes({ pair.hasName($0) }) else { continue }
+                guard self.name.withUnsafeBytes({ pair.hasName($0) }) else { continue }
                 session.hasCookie = true
                 candidates += 1
                 guard candidates <= Self.maxCookiesExamined, session.backendIndex == nil || session.isFromSibling else {
@@ -268,12 +280,12 @@ package final class StickyCookieTable: Sendable {
             StickyCookieSigner.CookiePayload(backendTag: self.cookieTagsByBackend[backend][0], issuedAt: now)
         )
         let attributes = isSecure ? self.cookieAttributes.secure : self.cookieAttributes.plain
-        return Array("Set-Cookie: ".utf8) + self.cookieName + [UInt8(ascii: "=")] + Base64.encode(sealed, as: .url)
+        return Array("Set-Cookie: ".utf8) + self.name + [UInt8(ascii: "=")] + Base64.encode(sealed, as: .url)
             + domain
             + attributes
     }
 
-    /// Returns the prefix added to the application's cookie value when this backend sets it.
+    /// Returns the prefix added to the value of the application's cookie or header when this backend sets it.
     package func applicationCookiePrefix(backend: Int) -> [UInt8] {
         StickyCookieBackendTag.makeTag(token: Base64.encode(self.cookieTagsByBackend[backend][0].bytes, as: .url))
     }

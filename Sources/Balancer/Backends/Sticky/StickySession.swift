@@ -60,6 +60,8 @@ package struct StickySession {
     package var fallbackHashKey: UInt64?
     /// Whether the request has a sticky cookie, valid or not, that must be stripped.
     package var hasCookie = false
+    /// Whether the request has the pool's `app_header`, whose tag must be stripped.
+    package var hasHeader: Bool = false
     /// Whether the cookie should be reissued before it expires.
     package var needsRenewal = false
     /// Whether the cookie may name a new backend that other nodes already know but this node does not yet.

@@ -13,7 +13,7 @@ enum SharedCookies {
     static func link(_ pools: inout [Pool]) {
         var groups: [Group: [Int]] = [:]
         for (index, pool) in pools.enumerated() {
-            guard let sticky = pool.stickySessions, let name = sticky.cookieName else { continue }
+            guard let sticky = pool.stickySessions, let name = sticky.taggedName else { continue }
             groups[Group(name: name, keyFile: sticky.keyFile, isAppCookie: sticky.cookie == nil), default: []].append(
                 index
             )

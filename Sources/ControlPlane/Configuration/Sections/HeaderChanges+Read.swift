@@ -80,6 +80,18 @@ extension ConfigurationValue {
     private static let maxValuesPerHeader = 16
     private static let maxHeaderLines = 128
 
+    /// Parses the name of a request header that Apus reads and edits, and returns it in lowercase.
+    func headerName(except excluded: Set<String>, remedy: String) -> String? {
+        let expected: String = "the name of a custom header"
+        guard let name = text(expecting: expected)?.lowercased() else { return nil }
+        guard !excluded.contains(name), HeaderRuleTarget.request.validationError(forHeader: name) == nil else {
+            let general: String = NameSyntax.isHTTPToken(name) ? "Apus manages this one" : "use letters, digits and -"
+            reportExpected(expected, remedy: excluded.contains(name) ? remedy : general)
+            return nil
+        }
+        return name
+    }
+
     /// Parses a mapping of header names to one or more values.
     func parseHeaderLines(for messageKind: HeaderRuleTarget) -> [Route.HeaderLine]? {
         if [.healthCheck, .traceExport, .listFetch].contains(messageKind) { warnAboutLiteralVariables() }

@@ -95,6 +95,7 @@ package enum PoolKeys {
     static let slowStart: [Key] = [Key("window", .duration(.seconds(1) ... .seconds(3_600)), .tenants)]
     static let sticky: [Key] = [
         Key("cookie", .section(cookie), .tenants), Key("app_cookie", .section(appCookie), .tenants),
+        Key("app_header", .section(appHeader), .rollouts),
         Key("table", .section(stickyTable), .tenants), Key("on_full", .cases(StickySettings.OnFull.self), .tenants),
         Key("key_file", .file, .rollouts), Key("drain_deadline", upToOneDay, .tenants),
     ]
@@ -110,6 +111,7 @@ package enum PoolKeys {
         Key("path", .string("a path such as / or /shop"), .tenants), Key("domain", .text, .tenants),
     ]
     static let appCookie: [Key] = [Key("name", .text, .tenants)]
+    static let appHeader: [Key] = [Key("name", .text, .rollouts)]
     static let tls: [Key] = [
         Key("verify", .boolean, .tenants), Key("ca", .file, .rollouts),
         Key("verify_depth", .integer(.validVerifyDepths), .tenants), Key("server_name", .text, .tenants),

@@ -1,25 +1,32 @@
 extension StickySettings {
-    /// Parses a pool's `sticky`; nil unless exactly one of `cookie`, `app_cookie` and `table` is valid.
+    /// Parses a pool's `sticky`; nil unless exactly one of `cookie`, `app_cookie`, `app_header` and `table` is valid.
     static func read(_ section: ConfigurationSection, poolName: String) -> Self? {
         let deadline = section.duration("drain_deadline") ?? defaultDrainDeadline
         let keyFile = section.readOptional("key_file") { $0.readKeyFilePath() }
         let cookie = section.section("cookie").map { Cookie.read($0, poolName: poolName) }
         let appCookie = section.section("app_cookie")?
             .requiredField("name", hintIfMissing: "the application's cookie, such as SESSIONID")?.parseCookieName()
+        let appHeader: String? = section.section("app_header")?
+            .requiredField("name", hintIfMissing: "the application's header, such as mcp-session-id")?
+            .headerName(except: ["cookie", "set-cookie"], remedy: "use 'app_cookie' for a cookie")
         let table: Table? = section.section("table").map(Table.read)
         let onFull: OnFull = section.choice("on_full") ?? (table == nil ? .move : .wait)
-        let modes: [String] = ["cookie", "app_cookie", "table"].filter { section.field($0) != nil }
+        let modes: [String] = ["cookie", "app_cookie", "app_header", "table"].filter { section.field($0) != nil }
         if modes.count > 1 {
             section.field(modes[1])?.reportError("'\(modes[0])' and '\(modes[1])' are mutually exclusive; remove one")
             return nil
         }
         if modes.isEmpty {
-            section.field.reportError("needs 'cookie', 'app_cookie' or 'table', such as {cookie: {ttl: 1h}}")
+            section.field.reportError(
+                "needs 'cookie', 'app_cookie', 'app_header' or 'table', such as {cookie: {ttl: 1h}}"
+            )
         }
         if table != nil {
             section.field("key_file")?.reportError("signs cookies, which 'table' does not use; remove it")
         }
-        let kind: Kind? = cookie.map(Kind.cookie) ?? appCookie.map(Kind.appCookie) ?? table.map(Kind.table)
+        let kind: Kind? =
+            cookie.map(Kind.cookie) ?? appCookie.map(Kind.appCookie) ?? appHeader.map(Kind.appHeader)
+            ?? table.map(Kind.table)
         return kind.map { Self(kind: $0, keyFile: keyFile, drainDeadline: deadline, onFull: onFull) }
     }
 

@@ -1,6 +1,6 @@
 import Base
 
-/// A prefix on an application's cookie value that identifies the backend of a sticky session.
+/// A prefix on an application's cookie or header value that identifies the backend of a sticky session.
 ///
 /// The format is `apus1.`, a 16-character base64url backend token, and `~`.
 package enum StickyCookieBackendTag {
@@ -62,6 +62,35 @@ package enum StickyCookieBackendTag {
             lineStart = lineFeed + 1
         }
         return copied == 0 ? nil : tagged + head[copied...]
+    }
+
+    /// Returns the head with each nonempty value of a header tagged; nil if there is none.
+    package static func taggingHeaders(named name: [UInt8], with tag: [UInt8], in head: UnsafeRawBufferPointer)
+        -> [UInt8]?
+    {
+        replacingValues(of: name, in: head) { tag + $0 }
+    }
+
+    /// Returns the head with the tags removed from the values of a header; nil if it has no such value.
+    package static func untaggingHeaders(named name: [UInt8], in head: UnsafeRawBufferPointer) -> [UInt8]? {
+        replacingValues(of: name, in: head) { value in withUntaggedCookieValue(value) { Array($0) } }
+    }
+
+    private static func replacingValues(
+        of name: [UInt8],
+        in head: UnsafeRawBufferPointer,
+        with replacement: (UnsafeRawBufferPointer) -> [UInt8]
+    ) -> [UInt8]? {
+        var (output, copied): ([UInt8], Int) = ([], 0)
+        for line in HeaderLines(head) where !line.value.isEmpty {
+            guard name.withUnsafeBytes({ ASCII.equals(line.name, lowercase: $0) }) else { continue }
+            output += head[copied..<(line.range.lowerBound + line.name.count)]
+            output += ": ".utf8
+            output += replacement(line.value)
+            output += "\r\n".utf8
+            copied = line.range.upperBound
+        }
+        return copied == 0 ? nil : output + head[copied...]
     }
 
     /// The offset of the value in a Set-Cookie line; nil for a different cookie or an empty value.

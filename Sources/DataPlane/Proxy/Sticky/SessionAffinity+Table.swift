@@ -60,10 +60,10 @@ extension SessionAffinity {
         if !openKeys.store.place(use.key, placement, replacing: use.placement, now: now) { self.record(.tableFull) }
     }
 
-    /// Returns the name of the backend that the key has or would get, without changing the table.
+    /// Returns the name of the backend that the key or header has or would get, without changing the table.
     func explainKey(in pool: PerLoopPoolState) -> String? {
-        guard self.keyUse != nil else { return nil }
-        self.lookUpKey(in: pool, isDryRun: true)
+        guard self.keyUse != nil || self.state.hasHeader else { return nil }
+        if self.keyUse != nil { self.lookUpKey(in: pool, isDryRun: true) }
         return self.targetBackend(in: pool, tried: TriedBackendIndices()).map { pool.backends[$0].shared.name }
     }
 }

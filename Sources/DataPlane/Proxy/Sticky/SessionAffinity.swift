@@ -172,7 +172,9 @@ final class SessionAffinity {
             let length = output.writerIndex - headStart
             guard let head = output.getSlice(at: headStart, length: length) else { return }
             let tagged = head.withUnsafeReadableBytes {
-                StickyCookieBackendTag.taggingSetCookieHeaders(with: tag, cookieName: table.cookieName, in: $0)
+                table.usesHeader
+                    ? StickyCookieBackendTag.taggingHeaders(named: table.name, with: tag, in: $0)
+                    : StickyCookieBackendTag.taggingSetCookieHeaders(with: tag, cookieName: table.name, in: $0)
             }
             guard let tagged else { return }
             exchange.parser.forgetCopiedHeaders()

@@ -83,7 +83,7 @@ enum UpstreamRequestHeadWriter {
         }
     }
 
-    /// Hides Apus's sticky cookie from the backend, or the backend ID that Apus added to the application's cookie.
+    /// Hides Apus's sticky cookie from the backend, or the backend ID that Apus added to the application's cookie or header.
     private static func stripStickyCookie(
         _ rewrite: inout RequestHeadRewriteOptions,
         _ rawHead: UnsafeRawBufferPointer,
@@ -91,9 +91,20 @@ enum UpstreamRequestHeadWriter {
         _ pool: PerLoopPoolState,
         to output: inout ByteBuffer
     ) {
-        guard exchange.pickContext.stickySession?.state.hasCookie == true, let table = pool.backendList.stickyTable
+        guard let session = exchange.pickContext.stickySession, session.state.hasCookie || session.state.hasHeader,
+            let table = pool.backendList.stickyTable
         else { return self.addTraceparent(&rewrite, rawHead, exchange, to: &output) }
-        table.cookieName.withUnsafeBytes { name in
+        guard session.state.hasCookie else {
+            self.addTraceparent(&rewrite, rawHead, exchange, to: &output)
+            let untagged: [UInt8]? = output.withUnsafeReadableBytes {
+                StickyCookieBackendTag.untaggingHeaders(named: table.name, in: $0)
+            }
+            guard let untagged else { return }
+            output.clear()
+            output.writeBytes(untagged)
+            return
+        }
+        table.name.withUnsafeBytes { name in
             rewrite.cookieEdit = table.isCookieIssuedByProxy ? .remove(name) : .untag(name)
             self.addTraceparent(&rewrite, rawHead, exchange, to: &output)
         }
