@@ -59,10 +59,17 @@ package struct ResponseSettings: Sendable, Equatable {
     package struct ErrorPage: Sendable, Equatable {
         /// The statuses that use this error page: a single status, all 4xx or all 5xx.
         package var statuses: ClosedRange<Int>
-        /// The error page's format, derived from its file extension.
+        /// The error page's format, derived from its file extension or content type.
         package var format: Format
-        /// The absolute path of the error page's file.
-        package var filePath: String
+        /// The absolute path of the error page's file; nil for an ``inline`` page.
+        package var filePath: String?
+        package var inline: Inline?
+
+        /// A page that is written in the configuration.
+        package struct Inline: Sendable, Hashable {
+            package var body: String
+            package var contentType: String
+        }
 
         package enum Format: String, Sendable, CaseIterable {
             case html
@@ -70,6 +77,16 @@ package struct ResponseSettings: Sendable, Equatable {
             case txt
             /// The error page file holds a complete HTTP response, including its head, like HAProxy's `errorfile`.
             case http
+
+            /// The format whose escaping rules suit a content type.
+            package init(contentType: String) {
+                let type: Substring = contentType.lowercased().prefix { $0 != ";" }
+                if type.contains("html") || type.contains("xml") || type.contains("svg") {
+                    self = .html
+                } else {
+                    self = type.contains("json") || type.contains("javascript") ? .json : .txt
+                }
+            }
         }
     }
 

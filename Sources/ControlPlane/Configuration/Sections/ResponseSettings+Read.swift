@@ -49,6 +49,14 @@ extension ResponseSettings.ErrorPage {
             }
             var seen: Set<Format> = []
             return entry.field.list(of: "files", limit: Format.allCases.count).compactMap { file in
+                if case .mapping = file.value {
+                    guard let inline = Inline.read(file) else { return nil }
+                    let format: Format = Format(contentType: inline.contentType)
+                    if !seen.insert(format).inserted {
+                        file.reportError("is the second \(format.rawValue) page for this status; keep one")
+                    }
+                    return Self(statuses: statuses, format: format, inline: inline)
+                }
                 guard let path = file.absolutePath(of: "a file", allowsRolloutFile: true),
                     let format = format(ofFile: path, reportingErrorsAt: file)
                 else {
@@ -71,6 +79,24 @@ extension ResponseSettings.ErrorPage {
             "unknown error page format; rename the file so that it ends in .html, .json, .txt or .http"
         )
         return nil
+    }
+}
+
+extension ResponseSettings.ErrorPage.Inline {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
+        guard let section = ConfigurationSection(field, keys: ["body", "type"]) else { return nil }
+        let type: String = section.read("type", default: "text/html; charset=utf-8") { field in
+            field.text(expecting: "a media type such as application/json") { text in
+                let words = text.prefix { $0 != ";" }.split(separator: "/", omittingEmptySubsequences: false)
+                return words.count == 2 && words.allSatisfy { NameSyntax.isHTTPToken(String($0)) }
+                    && text.utf8.count <= 256 && text.utf8.allSatisfy { (0x20...0x7E).contains($0) }
+            }
+        }
+        guard let body = section.requiredField("body", hintIfMissing: "the text of the page"),
+            let text = Route.DirectResponse.readBody(body)
+        else { return nil }
+        body.checkMapReferences(in: Template(text))
+        return Self(body: text, contentType: type)
     }
 }
 

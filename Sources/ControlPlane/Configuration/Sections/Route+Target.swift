@@ -132,16 +132,21 @@ extension Route.DirectResponse {
     /// The maximum size of a `respond` body, in bytes.
     private static let maxBodyBytes = 65_536
 
+    static func readBody(_ field: ConfigurationValue) -> String? {
+        guard let text = field.secretText(expecting: "text") else { return nil }
+        guard text.utf8.count <= maxBodyBytes else {
+            field.reportError("must be at most \(maxBodyBytes) bytes long, got \(text.utf8.count)")
+            return nil
+        }
+        return text
+    }
+
     static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = ConfigurationSection(field, keys: ["status", "body", "headers"]) else { return nil }
         var response = Self()
         response.status = section.read("status", default: response.status) { $0.integer(in: 200...599) }
         response.body = section.read("body", default: "") { field in
-            guard let text = field.secretText(expecting: "text") else { return nil }
-            guard text.utf8.count <= maxBodyBytes else {
-                field.reportError("must be at most \(maxBodyBytes) bytes long, got \(text.utf8.count)")
-                return nil
-            }
+            guard let text = readBody(field) else { return nil }
             if [204, 205, 304].contains(response.status), !text.isEmpty {
                 field.reportError("a \(response.status) response has no body; remove it, or use another status")
             }

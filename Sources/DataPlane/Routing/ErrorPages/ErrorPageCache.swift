@@ -11,8 +11,17 @@ package final class ErrorPageCache: Sendable {
     static let maxPageFileSize = 1 << 20
 
     private let templatesByPath = Mutex<[String: ErrorPageTemplate]>([:])
+    private let inlineTemplates = Mutex<[ResponseSettings.ErrorPage.Inline: ErrorPageTemplate]>([:])
 
     package init() {}
+
+    func page(_ inline: ResponseSettings.ErrorPage.Inline) -> ErrorPageTemplate {
+        self.inlineTemplates.withLock { templates in
+            let page: ErrorPageTemplate = templates[inline] ?? Self.template(inline.body, type: inline.contentType)
+            templates[inline] = page
+            return page
+        }
+    }
 
     func page(at path: String, as format: ResponseSettings.ErrorPage.Format) throws(ErrorPageLoadError)
         -> ErrorPageTemplate
@@ -59,13 +68,17 @@ package final class ErrorPageCache: Sendable {
         guard type.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
             throw ErrorPageLoadError("\(path): Content-Type contains non-ASCII characters; remove them")
         }
+        return self.template(response.body, type: type)
+    }
+
+    private static func template(_ body: String, type: String) -> ErrorPageTemplate {
         let format: LocalResponseFormat =
             switch TemplateEscapingContext(contentType: type) {
             case .markup: .html
             case .json: .json
             default: .text
             }
-        return ErrorPageTemplate(response.body, format: format, contentType: type)
+        return ErrorPageTemplate(body, format: format, contentType: type)
     }
 }
 

@@ -11,7 +11,12 @@ package struct ErrorPages: Sendable {
     init?(_ pages: [ResponseSettings.ErrorPage], pageCache: ErrorPageCache) throws(ErrorPageLoadError) {
         guard !pages.isEmpty else { return nil }
         var templates: [(statuses: ClosedRange<Int>, text: ErrorPageTemplate)] = []
-        for page in pages { templates.append((page.statuses, try pageCache.page(at: page.filePath, as: page.format))) }
+        for page in pages {
+            if let inline = page.inline { templates.append((page.statuses, pageCache.page(inline))) }
+            if let path = page.filePath {
+                templates.append((page.statuses, try pageCache.page(at: path, as: page.format)))
+            }
+        }
         self.pages = templates
         self.variables = templates.flatMap(\.text.variables).reduce(into: []) { all, value in
             if !all.contains(value) { all.append(value) }

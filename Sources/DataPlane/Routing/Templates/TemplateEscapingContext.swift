@@ -1,3 +1,5 @@
+import ApusConfiguration
+
 /// The context in which a template is used, which determines how variables are escaped.
 ///
 /// No value can terminate a line, string or tag, change the host, or escape from a path.
@@ -31,13 +33,10 @@ package enum TemplateEscapingContext: Sendable, Equatable {
 
     /// Creates the escaping context for a body with this media type.
     init(contentType: String) {
-        let type = contentType.lowercased().prefix { $0 != ";" }
-        if type.contains("html") || type.contains("xml") || type.contains("svg") {
-            self = .markup
-        } else if type.contains("json") || type.contains("javascript") {
-            self = .json
-        } else {
-            self = .text
+        switch ResponseSettings.ErrorPage.Format(contentType: contentType) {
+        case .html: self = .markup
+        case .json: self = .json
+        case .txt, .http: self = .text
         }
     }
 
