@@ -115,6 +115,8 @@ package struct Route: Sendable, Equatable {
         case exact(String)
         /// `path_prefix`: `/v1` matches `/v1` and `/v1/x`, not `/v10`. Never ends in `/`, but for `/` itself.
         case prefix(String)
+        /// `path_starts_with`: `/v1` also matches `/v10`, and a trailing slash counts.
+        case startsWith(String)
         /// `path_regex`: a PCRE2 regex that must match the whole path.
         case regex(String)
     }

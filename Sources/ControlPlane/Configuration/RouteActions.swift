@@ -38,6 +38,8 @@ extension Route {
         case whole(String)
         /// `path_prefix`: replaces the matched prefix; has no trailing slash unless it is `/`.
         case prefix(String)
+        /// `path_prefix` on a route with `path_starts_with`: replaces the matched bytes.
+        case start(String)
     }
 
     /// The `query` of a rewrite or redirect.

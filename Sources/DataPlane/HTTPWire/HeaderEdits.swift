@@ -137,6 +137,8 @@ package struct PathRewrite: Sendable {
     private let replacement: [UInt8]
     /// The number of bytes of the normalized path to replace; nil for the whole path.
     private let matchedPrefixLength: Int?
+    /// The replaced prefix as configured, if it need not end at a segment boundary; otherwise empty.
+    private var matchedStart: [UInt8] = []
 
     /// Replaces the whole path with `path`, which begins with `/`.
     package init(whole path: String) {
@@ -152,8 +154,34 @@ package struct PathRewrite: Sendable {
         self.matchedPrefixLength = RequestPath.normalizedPrefix(matched).count
     }
 
+    /// Replaces the first bytes of a path, which may end inside a segment.
+    ///
+    /// The result can have a dot segment that the request did not have; see ``isUnambiguous(for:)``.
+    package init(start: String, replacing matched: String) {
+        self.replacement = Array(start.utf8)
+        self.matchedPrefixLength = RequestPath.normalized(matched).count
+        self.matchedStart = Array(matched.utf8)
+    }
+
+    /// Whether the rewritten path is free of dot segments in any spelling.
+    package func isUnambiguous(for path: UnsafeRawBufferPointer) -> Bool {
+        var rewritten: [UInt8] = []
+        self.forEachRewrittenSlice(of: path) { rewritten += $0 }
+        return rewritten.withUnsafeBytes { RequestPath.isUnambiguous($0) }
+    }
+
+    /// Undoes a replacement that ends inside a segment; nil for other rewrites and other paths.
+    func restoringStart(of path: [UInt8]) -> [UInt8]? {
+        guard !self.matchedStart.isEmpty, self.replacement.last != Octet.slash, path.starts(with: self.replacement)
+        else { return nil }
+        return self.matchedStart + path.dropFirst(self.replacement.count)
+    }
+
     /// The new prefix without a trailing slash; nil if the whole path is replaced.
-    var replacementPrefix: [UInt8]? { self.matchedPrefixLength == nil ? nil : self.replacement }
+    var replacementPrefix: [UInt8]? {
+        guard self.matchedPrefixLength != nil else { return nil }
+        return self.replacement.last == Octet.slash ? self.replacement.dropLast() : self.replacement
+    }
 
     /// The maximum number of bytes by which this rewrite lengthens a request path.
     var maxAddedBytes: Int { self.replacement.count + 1 }
@@ -169,6 +197,13 @@ package struct PathRewrite: Sendable {
         var reader = RequestPath(path)
         for _ in 0..<matched { _ = reader.next() }
         var rest = UnsafeRawBufferPointer(rebasing: path[reader.position...])
+        guard self.matchedStart.isEmpty else {
+            if self.replacement.last == Octet.slash || self.matchedStart.last == Octet.slash {
+                rest = UnsafeRawBufferPointer(rebasing: rest.drop(while: RequestPath.isSlash))
+            }
+            if !rest.isEmpty { write(rest) }
+            return
+        }
         // Collapse the leading slashes and backslashes of the remaining path where needed, so that the new path cannot
         // start with `//` or `/\`, which some parsers read as the start of a host.
         let isBackslashed = rest.first == Octet.backslash

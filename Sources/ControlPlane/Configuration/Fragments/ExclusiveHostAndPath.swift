@@ -13,6 +13,7 @@ struct ExclusiveHostAndPath: Hashable {
     /// instead.
     static func reserved(by match: Route.Match, originalPathsByRegex: [String: String] = [:]) -> [Self] {
         var path = match.path
+        if case .startsWith(let start) = path { path = .prefix(normalizing: start) }
         if case .regex(let regex) = path, let written = originalPathsByRegex[regex] { path = .prefix(written) }
         return (match.hosts.isEmpty ? [nil] : match.hosts.map(Optional.some)).map { host in
             Self(host: host, hostRegex: match.hostRegex, path: path == .prefix("/") ? nil : path)
@@ -28,7 +29,7 @@ struct ExclusiveHostAndPath: Hashable {
             case nil: hostRegex.map { "every host matching \(DiagnosticFormatter.sanitized($0))" } ?? "every host"
             }
         return switch path {
-        case .exact(let path), .prefix(let path), .regex(let path):
+        case .exact(let path), .prefix(let path), .startsWith(let path), .regex(let path):
             "\(host) with the path \(DiagnosticFormatter.sanitized(path))"
         case nil: host
         }
@@ -65,7 +66,7 @@ package struct RouteSpecificity: Comparable, Sendable {
             // An exact path precedes a prefix of the same length.
             case .exact(let text): Int32(clamping: -2 * text.utf8.count - 1)
             case nil: 0
-            case .prefix(let text), .regex(let text): Int32(clamping: -2 * text.utf8.count)
+            case .prefix(let text), .startsWith(let text), .regex(let text): Int32(clamping: -2 * text.utf8.count)
             }
     }
 
@@ -78,7 +79,7 @@ package struct RouteSpecificity: Comparable, Sendable {
         switch claim.path {
         case .exact: path = .min
         case .regex: path = .min + 1
-        case .prefix, nil: if !fragment.dynamicListeners.isEmpty { path = .max }
+        case .prefix, .startsWith, nil: if !fragment.dynamicListeners.isEmpty { path = .max }
         }
         // Pack the counts into one byte each, which suffices because a route has at most 64 conditions of each kind.
         let weight = (match.methods.isEmpty ? 0 : 1 << 16) + match.headers.count << 8 + match.query.count

@@ -38,7 +38,7 @@ extension Route {
     }
 
     private static func readMatch(_ field: ConfigurationValue) -> Match? {
-        let paths = ["path", "path_prefix", "path_regex"]
+        let paths = ["path", "path_prefix", "path_starts_with", "path_regex"]
         let keys = ["host"] + paths + ["methods", "headers", "cookies", "query", "maps", "body", "client"]
         guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         let presentKeys = paths.filter { section.field($0) != nil }
@@ -50,6 +50,7 @@ extension Route {
         match.path =
             section.readOptional("path") { Path.readMatchPath($0).map(Path.exact) }
             ?? section.readOptional("path_prefix") { Path.readMatchPath($0).map(Path.prefix(normalizing:)) }
+            ?? section.readOptional("path_starts_with") { Path.readMatchPath($0, isPartial: true).map(Path.startsWith) }
             ?? section.readOptional("path_regex") { $0.parseRegex().map(Path.regex) }
         match.methods = readUniqueValues(
             section.field("methods")?.list(of: "methods", limit: maxHostsOrMethods),

@@ -115,6 +115,7 @@ extension Route.PathChange {
             section.field.reportError("path and path_prefix are mutually exclusive; keep one")
         }
         if let field = section.field("path_prefix") {
+            if case .startsWith = match.path { return Route.Path.readPathTemplate(field).map(Self.start) }
             if case .prefix = match.path {
             } else {
                 field.reportError("requires 'match.path_prefix' as the prefix to replace; add that key, or use 'path'")

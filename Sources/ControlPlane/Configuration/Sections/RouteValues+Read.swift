@@ -79,14 +79,17 @@ extension Route.Path {
     }
 
     /// Parses a path to match against, rejecting paths that can never match.
-    static func readMatchPath(_ field: ConfigurationValue) -> String? {
+    ///
+    /// If `isPartial`, the last segment may continue in the request, so `/.` is valid.
+    static func readMatchPath(_ field: ConfigurationValue, isPartial: Bool = false) -> String? {
         guard let text = self.readPath(field) else { return nil }
         let expected = "a path such as /v1"
         if text.contains(";") {
             field.reportExpected(expected, remedy: "routing ignores path parameters (after ';'); remove them")
             return nil
         }
-        if text.split(separator: "/").contains(where: { $0 == "." || $0 == ".." }) {
+        let segments = text.split(separator: "/", omittingEmptySubsequences: false).dropLast(isPartial ? 1 : 0)
+        if segments.contains(where: { $0 == "." || $0 == ".." }) {
             field.reportExpected(
                 expected,
                 remedy: "routes match normalized paths; write the path without . and .. segments"

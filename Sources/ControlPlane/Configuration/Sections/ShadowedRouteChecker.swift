@@ -21,6 +21,8 @@ struct ShadowedRouteChecker {
 
     private let routes: [Conditions]
     private var earlierRouteIndicesByScope: [Scope: [Int]] = [:]
+    /// The lengths of the earlier routes' `path_starts_with` values.
+    private var startLengths: Set<Int> = []
 
     private init(_ listener: Listener) {
         routes =
@@ -59,7 +61,8 @@ struct ShadowedRouteChecker {
     private mutating func addAndFindShadowingRoute(_ routeIndex: Int) -> Int? {
         let route = routes[routeIndex]
         let hosts: [Route.Host?] = route.match.hosts.isEmpty ? [nil] : route.match.hosts
-        let paths = Self.paths(covering: route.match.path)
+        let paths = Self.paths(covering: route.match.path, startLengths: startLengths)
+        if case .startsWith(let start) = route.match.path { startLengths.insert(start.count) }
         let shadowing = hosts.compactMap { firstRoute(covering: route, host: $0, paths: paths) }
         if shadowing.count == hosts.count { return shadowing.min() }
         for host in hosts where !route.mayFallThrough {
@@ -91,13 +94,17 @@ struct ShadowedRouteChecker {
     }
 
     /// Returns a path condition, followed by every condition that matches a superset of its paths.
-    private static func paths(covering path: Route.Path?) -> [Route.Path?] {
+    private static func paths(covering path: Route.Path?, startLengths: Set<Int>) -> [Route.Path?] {
         switch path {
-        case nil, .prefix("/"), .regex(".*"), .regex("/.*"): return [nil]
+        case nil, .prefix("/"), .startsWith("/"), .regex(".*"), .regex("/.*"): return [nil]
         case .regex: return [path, nil]
-        case .exact(let text), .prefix(let text):
+        case .exact(let text), .prefix(let text), .startsWith(let text):
             let slashes = text.indices.dropFirst().filter { text[$0] == "/" }
-            return [path, .prefix(text), nil] + slashes.map { Route.Path.prefix(String(text[..<$0])) }
+            var paths: [Route.Path?] = path == .startsWith(text) ? [path, nil] : [path, .prefix(text), nil]
+            for length in startLengths where length <= text.count {
+                paths.append(.startsWith(String(text.prefix(length))))
+            }
+            return paths + slashes.map { Route.Path.prefix(String(text[..<$0])) }
         }
     }
 }

@@ -53,7 +53,7 @@ extension Route {
     /// These are the route's own path or, for a regex, the top-level index pages that it matches.
     fileprivate func sampleRequestPaths(indexFileNames: [String]) -> [String] {
         switch match.path {
-        case .exact(let path), .prefix(let path): [path]
+        case .exact(let path), .prefix(let path), .startsWith(let path): [path]
         case .regex: indexFileNames.map { "/" + $0 }.filter(matches(path:))
         case nil: []
         }
@@ -63,6 +63,7 @@ extension Route {
         switch match.path {
         case .exact(let exact): path == exact
         case .prefix(let prefix): prefix == "/" || (path + "/").hasPrefix(prefix + "/")
+        case .startsWith(let start): path.hasPrefix(start)
         case .regex(let regex): StringMatchPattern(kind: .whole, text: regex).matches(path) == true
         case nil: true
         }

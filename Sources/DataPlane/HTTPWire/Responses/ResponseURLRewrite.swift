@@ -152,6 +152,7 @@ package struct ResponseURLRewrite: Sendable {
         // Avoid adding the client's path prefix twice: the backend may already have added it from X-Forwarded-Prefix.
         let isKnown = Self.isPrefix(self.clientPathPrefix, of: whole)
         if isKnown, self.clientPathPrefix.count > own.count { return whole }
+        if let restored = change.restoringStart(of: whole) { return restored }
         if Self.isPrefix(own, of: whole) {
             let rest = whole.dropFirst(own.count)
             return rest.first == Octet.slash || !self.clientPathPrefix.isEmpty

@@ -77,6 +77,7 @@ extension Route.Match {
             case nil: ""
             case .exact(let path): path
             case .prefix(let prefix): prefix.hasSuffix("/") ? prefix + "*" : prefix + "/*"
+            case .startsWith(let start): start + "*"
             case .regex(let pattern): "~\(pattern)"
             }
         let location = self.hosts.map(\.summary).joined(separator: ", ") + path

@@ -33,6 +33,7 @@ extension Route.Path {
         switch self {
         case .exact(let path): path
         case .prefix(let prefix): prefix.hasSuffix("/") ? "\(prefix)*" : "\(prefix)/*"
+        case .startsWith(let start): start + "*"
         case .regex(let pattern): pattern
         }
     }

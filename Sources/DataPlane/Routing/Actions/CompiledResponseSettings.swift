@@ -77,10 +77,9 @@ extension ResponseURLRewrite {
             || !reverseRewrite.cookieDomains.isEmpty
         // Return nil if the route rewrites nothing, so that the default rewriting of response URLs applies.
         guard changesHost || changesPath || hasReplacements || scope == .nothing else { return nil }
-        let prefix: String? = if case .prefix(let prefix)? = route?.match.path { prefix } else { nil }
         self.init(
             scope,
-            clientPathPrefix: prefix,
+            clientPathPrefix: route?.match.pathPrefix,
             locationReplacements: reverseRewrite.locations.map { ($0.from, $0.to) },
             cookiePathReplacements: reverseRewrite.cookiePaths.map { ($0.from, $0.to) },
             cookieDomainReplacements: reverseRewrite.cookieDomains.map { ($0.from, $0.to) }

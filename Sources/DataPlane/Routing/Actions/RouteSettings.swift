@@ -83,12 +83,28 @@ extension Route {
     ///
     /// Rewriting `/api/v1` to `/v1` strips `/api`.
     var strippedPrefix: String {
-        guard case .prefix(let new)? = self.rewrite.path, case .prefix(let old)? = self.match.path, old != "/" else {
-            return ""
+        guard let old = self.match.pathPrefix?.withoutTrailingSlashes else { return "" }
+        let new: String
+        switch self.rewrite.path {
+        case .prefix(let text), .start(let text): new = text.withoutTrailingSlashes
+        case .whole, nil: return ""
         }
-        if new == "/" { return old }
         return old.hasSuffix(new) ? String(old.dropLast(new.count)) : ""
     }
+}
+
+extension Route.Match {
+    /// The value of `path_prefix` or `path_starts_with`.
+    var pathPrefix: String? {
+        switch self.path {
+        case .prefix(let text), .startsWith(let text): text
+        case .exact, .regex, nil: nil
+        }
+    }
+}
+
+extension String {
+    fileprivate var withoutTrailingSlashes: String { String(self.reversed().drop { $0 == "/" }.reversed()) }
 }
 
 extension HeaderEdits {
@@ -114,11 +130,12 @@ extension HeaderNameSpellingMatcher {
 extension PathRewrite {
     /// Compiles a configured path change for a route with this `match`.
     init(_ change: Route.PathChange, match: Route.Match) {
-        switch (change, match.path) {
-        case (.whole(let path), _): self.init(whole: path)
-        case (.prefix(let prefix), .prefix(let matched)): self.init(replacementPrefix: prefix, replacing: matched)
-        // Unreachable: configuration validation allows a prefix rewrite only on a route that matches a path prefix.
-        case (.prefix(let prefix), _): self.init(replacementPrefix: prefix, replacing: "/")
+        // Configuration validation allows a prefix rewrite only on a route that matches a prefix.
+        let matched: String = match.pathPrefix ?? "/"
+        switch change {
+        case .whole(let path): self.init(whole: path)
+        case .prefix(let prefix): self.init(replacementPrefix: prefix, replacing: matched)
+        case .start(let start): self.init(start: start, replacing: matched)
         }
     }
 }

@@ -34,6 +34,7 @@ final class CompiledRoute: @unchecked Sendable {
         case exact([UInt8])
         /// A path prefix without a trailing slash; empty for `/`.
         case prefix([UInt8])
+        case startsWith([UInt8])
         case regex(RegularExpression)
     }
 
@@ -80,6 +81,7 @@ final class CompiledRoute: @unchecked Sendable {
             case nil: .any
             case .exact(let path): .exact(RequestPath.normalized(path))
             case .prefix(let prefix): .prefix(RequestPath.normalizedPrefix(prefix))
+            case .startsWith(let start): .startsWith(RequestPath.normalized(start))
             case .regex(let pattern): .regex(try .cached(pattern))
             }
         self.methods = route.match.methods.map { Array($0.utf8) }
@@ -174,6 +176,7 @@ final class CompiledRoute: @unchecked Sendable {
         case .prefix(let prefix):
             prefix.isPrefix(of: path) && (path.count == prefix.count || path[prefix.count] == UInt8(ascii: "/"))
                 && !path.isEmpty
+        case .startsWith(let start): start.isPrefix(of: path)
         case .regex(let regex): regex.matches(path, inHeadOf: request)
         }
     }

@@ -1,7 +1,7 @@
 /// The routes of one host pattern, indexed by path.
 ///
 /// Exact paths and prefixes are looked up by hash, so a thousand routes cost the same as ten. Only regex routes and
-/// routes without a path are tried sequentially.
+/// routes without a path are tried sequentially, and those whose `path_starts_with` has the same parent directory.
 struct RoutePathTable: Sendable {
     /// Maps paths to their candidate route lists in ``CandidateRouteLists``.
     final class PathLookupTables: Sendable {
@@ -43,18 +43,19 @@ struct RoutePathTable: Sendable {
         var exact: [[UInt8]: [Int]] = [:]
         var prefixes: [[UInt8]: [Int]] = [:]
         var maxDepth = -1
+        func add(_ index: Int, under prefix: [UInt8]) {
+            let depth = prefix.count { $0 == UInt8(ascii: "/") }
+            guard depth <= Self.maxIndexedPathDepth else { return unindexedRouteList.append(index) }
+            prefixes[prefix, default: []].append(index)
+            maxDepth = max(maxDepth, depth)
+        }
         for index in indices {
             switch routes[index].path {
             case .any, .regex: unindexedRouteList.append(index)
             case .exact(let path): exact[path, default: []].append(index)
-            case .prefix(let prefix):
-                let depth = prefix.count { $0 == UInt8(ascii: "/") }
-                guard depth <= Self.maxIndexedPathDepth else {
-                    unindexedRouteList.append(index)
-                    continue
-                }
-                prefixes[prefix, default: []].append(index)
-                maxDepth = max(maxDepth, depth)
+            case .prefix(let prefix): add(index, under: prefix)
+            case .startsWith(let start):
+                add(index, under: Array(start[..<(start.lastIndex(of: UInt8(ascii: "/")) ?? 0)]))
             }
         }
         self.anyPathRouteListIndex = lists.addList(unindexedRouteList)

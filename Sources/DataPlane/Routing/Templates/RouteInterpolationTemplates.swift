@@ -36,7 +36,7 @@ package final class RouteInterpolationTemplates: Sendable {
     private let pathRegex: RegularExpression?
     package let needsRequestID: Bool
 
-    /// Compiles a route's templates; nil if it has no variables and no query rewrite.
+    /// Compiles a route's templates; nil if it has no variables, no query rewrite and no path rewrite to check.
     init?(_ route: Route) {
         self.route = route
         self.requestHeaders = HeaderTemplates(route.requestHeaders)
@@ -71,6 +71,7 @@ package final class RouteInterpolationTemplates: Sendable {
             self.pathRegex = nil
         }
         self.needsRequestID = all.contains(where: \.needsRequestID) || self.fileLookupTemplates?.needsRequestID == true
+        if case .start = path { return }
         if all.isEmpty, self.queryRewrite == nil, self.fileLookupTemplates == nil { return nil }
     }
 
@@ -116,6 +117,12 @@ package final class RouteInterpolationTemplates: Sendable {
             if let pathQuery { query = query ?? self.appendingClientQuery(to: pathQuery, from: resolver.request) }
             path = path.map { $0.withReplacement(text) }
             guard let path, path.isReplacementPathUnambiguous else { return false }
+        }
+        // Replacing `/img` with `/data/` would turn `/img../x` into `/data/../x`.
+        if let path, case .start = path,
+            !PathRewrite(path, match: self.route.match).isUnambiguous(for: resolver.request.path)
+        {
+            return false
         }
         switch self.route.target {
         case .pool, .split, .named,
@@ -250,13 +257,14 @@ extension Route.PathChange {
     /// The text that replaces a path, or a prefix of it.
     fileprivate var replacementText: String {
         switch self {
-        case .whole(let text), .prefix(let text): text
+        case .whole(let text), .prefix(let text), .start(let text): text
         }
     }
 
     /// Returns this path rewrite with `text` as its replacement, adding a leading slash if needed.
     fileprivate func withReplacement(_ text: String) -> Self {
         var path = text.hasPrefix("/") ? text : "/" + text
+        if case .start = self { return .start(path) }
         guard case .prefix = self else { return .whole(path) }
         while path.utf8.count > 1, path.hasSuffix("/") { path.removeLast() }
         return .prefix(path)

@@ -24,7 +24,7 @@ final class ACMEChallengeFilter: HTTPFilter {
     /// Whether a route explicitly matches the ACME HTTP-01 challenge path.
     static func isChallengePathMatched(by route: Route) -> Bool {
         switch route.match.path {
-        case .exact(let path), .prefix(let path): path.hasPrefix("/.well-known/acme-challenge")
+        case .exact(let path), .prefix(let path), .startsWith(let path): path.hasPrefix("/.well-known/acme-challenge")
         case .regex(let pattern): pattern.contains("acme-challenge")
         case nil: false
         }

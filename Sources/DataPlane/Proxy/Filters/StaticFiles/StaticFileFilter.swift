@@ -23,6 +23,7 @@ final class StaticFileFilter: HTTPFilter {
         guard context.method == .get || context.method == .head else {
             return self.hasFallbackTarget ? .next : .respond(.error(405, extraHeaderLine: "Allow: GET, HEAD\r\n"))
         }
+        if context.hasInvalidRewrite { return .next }
         let (lookup, worker) = (self.makeFileLookup(for: request, context), context.worker)
         let found = Result { () throws(StaticFileError) in
             try worker.filterResources.fileCache.response(lookup, of: self.fileServer, on: worker)
