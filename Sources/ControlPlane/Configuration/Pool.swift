@@ -21,6 +21,8 @@ package struct Pool: Sendable, Equatable {
     package var isFromRollout = false
     /// External backend lists that change at run time.
     package var backendSources: [BackendSource] = []
+    /// Whether discovery has yet to load a list of this pool; tracked only with a health check, for `pools_down`.
+    package var awaitsBackendList: Bool = false
     /// The pool's load balancing, health check and connection settings, also accessible as dynamic members.
     @usableFromInline
     package var options: CopyOnWrite<Options> = Options.defaults

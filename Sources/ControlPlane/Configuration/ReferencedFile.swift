@@ -34,6 +34,8 @@ package enum ReferencedFile: Sendable, Hashable {
     case clientPolicy(ClientCertificatePolicy)
     /// The file of an error page.
     case errorPage(String)
+    /// The file of a `file_exists` condition, which need not exist.
+    case flag(String)
     /// A directory of static files.
     case directory(String)
     /// A map file, with the match type and case sensitivity of its keys.
@@ -45,7 +47,7 @@ package enum ReferencedFile: Sendable, Hashable {
         case .certificate(let path), .key(let path, _), .caFile(let path), .crlFile(let path, _),
             .sharedKeys(let path), .clusterKeys(let path), .adminTokens(let path), .accountKey(let path),
             .backends(let path), .users(let path), .jwks(let path), .errorPage(let path), .directory(let path),
-            .map(let path, _, _), .blocklist(let path):
+            .map(let path, _, _), .blocklist(let path), .flag(let path):
             path
         case .passwordHash, .suppliedCertificate, .suppliedTrust, .clientPolicy: nil
         }

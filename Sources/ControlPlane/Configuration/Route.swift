@@ -90,8 +90,15 @@ package struct Route: Sendable, Equatable {
         package var query: [NamedValue] = []
         /// Conditions on map lookup results; all must hold.
         package var mapConditions: [NamedValue] = []
+        /// `file_exists`: the absolute path of a file that must exist on this node.
+        @Boxed package var flagFile: String?
+        /// `pools_down`: the names of the pools that must all be down on this node.
+        package var downPools: [String] = []
         /// The condition on the body, evaluated last.
         @Boxed package var body: Body?
+
+        /// Whether a condition depends on the node's state instead of the request.
+        package var dependsOnState: Bool { flagFile != nil || !downPools.isEmpty }
     }
 
     /// A condition on the client's address.

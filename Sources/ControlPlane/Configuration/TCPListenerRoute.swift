@@ -10,6 +10,8 @@ package struct TCPListenerRoute: Sendable, Equatable {
     package var clientUsesTLS: Bool?
     /// The condition on the client's address; nil matches every client.
     package var clientAddress: Route.Client?
+    /// `pools_down`: the names of the pools that must all be down on this node.
+    package var downPools: [String] = []
     /// Index of the pool in ``Configuration/pools``.
     package var poolIndex: Int
     /// A weighted split across several pools, used instead of ``poolIndex``; only Gateway API routes set it.
@@ -21,7 +23,7 @@ package struct TCPListenerRoute: Sendable, Equatable {
     /// Whether matching depends on the TLS ClientHello.
     package var needsClientHello: Bool { !sniPatterns.isEmpty || !alpnProtocols.isEmpty || clientUsesTLS != nil }
     /// Whether the route matches every connection.
-    package var isUnconditional: Bool { !needsClientHello && clientAddress == nil }
+    package var isUnconditional: Bool { !needsClientHello && clientAddress == nil && downPools.isEmpty }
 }
 
 extension Listener.Timeouts {

@@ -230,7 +230,13 @@ extension Discovery.StateMachine {
             // Keep the old backend array if it is unchanged, so that it still shares storage with the data plane's
             // copy.
             if composed.backends != watched.backends { watchedPoolsByName[name]?.backends = composed.backends }
-            if composed.backends == watched.lastPublishedBackends {
+            let awaitsList: Bool =
+                watched.pool.healthCheck != nil
+                && (composed.hasUnresolvedHosts || !discoveryCache.neverLoadedListNames(ofPool: name).isEmpty)
+            watchedPoolsByName[name]?.awaitsBackendList = awaitsList
+            if composed.backends == watched.lastPublishedBackends,
+                awaitsList == lastPublishedPools[watched.index].awaitsBackendList
+            {
                 poolsWithUnpublishedChanges.remove(name)
             } else {
                 poolsWithUnpublishedChanges.insert(name)

@@ -21,6 +21,8 @@ extension Discovery.StateMachine {
         var hasUnresolvedHostsSince: ContinuousClock.Instant?
         /// Whether all of the pool's discovery sources have been loaded at least once.
         var hasLoadedAllSources = false
+        /// Whether a list in the current settings has yet to be loaded; see ``Pool/awaitsBackendList``.
+        var awaitsBackendList = false
         /// When a connection to a backend last failed.
         var lastConnectFailureTime: ContinuousClock.Instant?
 
@@ -28,6 +30,7 @@ extension Discovery.StateMachine {
         var resolvedPool: Pool {
             var concrete = pool
             (concrete.backends, concrete.backendSources) = (backends, [])
+            concrete.awaitsBackendList = awaitsBackendList
             return concrete
         }
     }

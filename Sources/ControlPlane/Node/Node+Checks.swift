@@ -30,6 +30,7 @@ extension Node {
         case .users, .jwks, .passwordHash: CredentialFileValidator.diagnostics(for: file)
         case .blocklist(let path): IPBlocklist.problems(ofFile: path)
         case .errorPage(let path): ErrorPageLoadError.problems(ofPage: path)
+        case .flag(let path): FlagFile.problems(of: path)
         case .directory(let path): StaticFileServer.documentRootProblems(of: path)
         case .map(let path, let kind, let ignoresCase):
             VariableMapTable.problems(inMapFile: path, kind, ignoresCase: ignoresCase)

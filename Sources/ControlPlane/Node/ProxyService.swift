@@ -73,6 +73,7 @@ struct ProxyService: Service {
             group.addTask {
                 await self.runPeriodically(Self.failedRequestLogInterval) { await self.proxy.failureLogger.flush() }
             }
+            group.addTask { await self.runPeriodically(.seconds(1)) { self.proxy.pollFlagFiles() } }
             group.addTask { await self.discovery.run { await self.reloader.applyBackendChanges() } }
             group.addTask {
                 await self.runPeriodically(Self.memoryAndConnectionCheckInterval) {

@@ -27,5 +27,6 @@ extension ProxyServer {
         }.get()
         // Wait for every event loop to run a task, so that the backend list updates queued before it have been applied.
         _ = await self.pingWorkers()
+        for (supervisor, pool) in changed { supervisor.sharedPool.awaitsBackendList = pool.awaitsBackendList }
     }
 }

@@ -90,6 +90,7 @@ extension ProxyServer {
         let failure: (any Error)? = try await self.reportBarrier.hold {
             let snapshots = try await self.controlLoop.submit {
                 for change in changes {
+                    if change.awaitsBackendList { change.supervisor.sharedPool.awaitsBackendList = true }
                     self.clusterBridge.replaceBackends(of: change.supervisor, with: change.backends)
                 }
                 for supervisor in replaced { supervisor.stop() }
@@ -97,6 +98,7 @@ extension ProxyServer {
                 return new.snapshotsByPoolID
             }.get()
             try await self.switchWorkers(to: patch.map(\.sharedPool), plan, snapshots: snapshots, renewedTLS: renewed)
+            for change in changes { change.supervisor.sharedPool.awaitsBackendList = change.awaitsBackendList }
             // Health check results may have arrived before the event loops knew the new pools.
             try await self.controlLoop.submit { for supervisor in new { supervisor.publishSnapshot() } }.get()
             self.state.withLockedValue { state in

@@ -293,6 +293,21 @@ package final class ProxyServer: Sendable {
         self.listenerResources.mapLoader.reloadChangedFiles(self.logger)
     }
 
+    /// Starts polling the files of `file_exists` conditions.
+    package func pollFlagFiles() {
+        self.listenerResources.flagFiles.poll { [logger] path, event in
+            switch event {
+            case .created: logger.notice("flag file created", metadata: ["file": "\(path)"])
+            case .removed: logger.notice("flag file removed", metadata: ["file": "\(path)"])
+            case .failed(let reason):
+                logger.error(
+                    "failed to check flag file; keeping its last state",
+                    metadata: ["file": "\(path)", "reason": "\(reason)"]
+                )
+            }
+        }
+    }
+
     /// Flushes finished spans and starts any export that is due.
     ///
     /// Call it every second.

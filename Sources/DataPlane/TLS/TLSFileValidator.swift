@@ -32,7 +32,7 @@ package enum TLSFileValidator {
             case .clientPolicy(let policy):
                 return try CRLStore.problems(of: policy, now: now)
             case .blocklist, .sharedKeys, .clusterKeys, .adminTokens, .accountKey, .backends, .errorPage, .users, .jwks,
-                .passwordHash, .directory, .map:
+                .passwordHash, .directory, .map, .flag:
                 return []
             case .key(let path, let certificate):
                 // If the certificate file is unreadable, do not compare the key with it. That error is reported when

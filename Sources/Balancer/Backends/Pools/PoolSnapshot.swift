@@ -37,6 +37,8 @@ package final class PoolSnapshot: Sendable {
     package let hasZones: Bool
     /// Whether traffic leaves a backend that is down even if no other is usable.
     let alwaysLeavesDownBackends: Bool
+    /// Whether every backend is down or drained, as `pools_down` requires.
+    package let areAllBackendsOut: Bool
     package let hold: Hold?
     /// The gate of a `single_active` pool, which the other properties already reflect.
     package let activeGate: ActiveGate?
@@ -54,6 +56,7 @@ package final class PoolSnapshot: Sendable {
         servesNewestFirst: Bool = false,
         hasZones: Bool = false,
         alwaysLeavesDownBackends: Bool = false,
+        areAllBackendsOut: Bool = false,
         hold: Hold? = nil,
         activeGate: ActiveGate? = nil
     ) {
@@ -69,6 +72,7 @@ package final class PoolSnapshot: Sendable {
         self.servesNewestFirst = servesNewestFirst
         self.hasZones = hasZones
         self.alwaysLeavesDownBackends = alwaysLeavesDownBackends
+        self.areAllBackendsOut = areAllBackendsOut
         self.hold = hold
         self.activeGate = activeGate
     }

@@ -232,6 +232,7 @@ package final class PoolSupervisor: @unchecked Sendable {
                 && self.sharedPool.configuration.queue.order == .adaptive,
             hasZones: self.zoneMap != nil,
             alwaysLeavesDownBackends: self.policy.alwaysLeavesDownBackends,
+            areAllBackendsOut: self.backends.allSatisfy(\.isDownOrDrained),
             hold: self.hold,
             activeGate: self.activeGate
         )

@@ -55,6 +55,12 @@ package final class SharedPoolState: Sendable {
     package let responseBuffers: BufferBudget.Share
     /// The pool's part of the node's budget for copies of request bodies; kept across reloads.
     package let replayBuffers: BufferBudget.Share
+    /// Whether backends may be missing because one of the pool's lists has not been loaded yet.
+    package var awaitsBackendList: Bool {
+        get { self.isListPending.load(ordering: .relaxed) }
+        set { self.isListPending.store(newValue, ordering: .relaxed) }
+    }
+    private let isListPending: Synchronization.Atomic<Bool>
     package let idleFlag = PoolIdleFlag()
     package let isClustered: Bool
     private let onConnectFailure: ConnectFailureHandler
@@ -98,6 +104,7 @@ package final class SharedPoolState: Sendable {
         settled.backends = []
         self.configuration = settled
         self.allTLS = tls
+        self.isListPending = Atomic(configuration.awaitsBackendList || !configuration.backendSources.isEmpty)
         self.isClustered = isClustered
         self.onConnectFailure = onConnectFailure
         self.settings = PoolSettings(configuration)

@@ -165,6 +165,12 @@ extension SupervisedBackend {
     /// Draining and ejection do not count as down.
     var isDown: Bool { self.healthState?.state == .down }
 
+    /// Whether the backend counts as down for `pools_down`, which one that serves as a last resort does not.
+    var isDownOrDrained: Bool {
+        self.weight == 0 || self.state == .draining
+            || self.state == .down && !(self.isUsable && self.isUsableAsLastResort)
+    }
+
     /// Whether the backend was undrained and awaits its new health check.
     var isRechecking: Bool { self.state == .unchecked && self.healthState?.isRechecking == true }
 

@@ -114,6 +114,7 @@ extension Configuration {
             bans.check(listener, field)
             StaticFileAuthBypassChecker.check(listener, field)
             ShadowedRouteChecker.check(listener, field)
+            FallbackRouteChecker.check(listener, field)
         }
     }
 

@@ -89,7 +89,7 @@ extension Listener {
         if pool.tls != nil { unsupported.append("tls") }
         if pool.proxyProtocolVersion != nil { unsupported.append("send_proxy") }
         pools.requireAddressKey(ofPool: index, at: field)
-        if pool.stickySessions?.cookieName != nil { unsupported.append("sticky") }
+        if pool.stickySessions?.taggedName != nil { unsupported.append("sticky") }
         if pool.isHTTP2 { unsupported.append("protocol: h2") }
         if !unsupported.isEmpty {
             let keys = unsupported.joined(separator: " and ")

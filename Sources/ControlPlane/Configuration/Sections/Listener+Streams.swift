@@ -82,7 +82,7 @@ extension TCPListenerRoute {
         else { return nil }
         var route = Self(poolIndex: pools.tcpPoolIndex(pool) ?? 0, source: RouteDefinitionLocation(field))
         guard let match = section.field("match") else { return (route, true) }
-        guard let conditions = ConfigurationSection(match, keys: ["sni", "alpn", "tls", "client"]),
+        guard let conditions = ConfigurationSection(match, keys: ["sni", "alpn", "tls", "client", "pools_down"]),
             case .mapping(let entries) = match.value
         else {
             return (route, false)
@@ -93,6 +93,7 @@ extension TCPListenerRoute {
         route.alpnProtocols = (protocols ?? []).compactMap(readALPNProtocol)
         route.clientUsesTLS = conditions.readOptional("tls") { $0.boolean() }
         route.clientAddress = conditions.readOptional("client", Route.Client.read)
+        route.downPools = conditions.read("pools_down", default: [], pools.downPoolNames)
         return (route, entries.isEmpty)
     }
 

@@ -68,6 +68,24 @@ struct PoolNameResolver {
         return index
     }
 
+    /// Parses `pools_down`.
+    func downPoolNames(_ list: ConfigurationValue) -> [String] {
+        list.list(of: "pools", limit: 16).compactMap { field in
+            guard let index = index(field), pools.indices.contains(index) else { return nil }
+            if pools[index].singleActive != nil {
+                field.reportError(
+                    "\(field.value.displayText) has 'single_active', so a node that is cut off from it would create a second writer; "
+                        + "add the fallback to that pool instead"
+                )
+            } else if pools[index].healthCheck == nil {
+                field.reportError(
+                    "\(field.value.displayText) has no 'health_check' to find out when it is down or back up; add one"
+                )
+            }
+            return pools[index].name
+        }
+    }
+
     /// Reports an error if a pool remembers only keys that TCP and UDP clients do not have.
     func requireAddressKey(ofPool index: Int, at field: ConfigurationValue) {
         guard pools.indices.contains(index), let keys = pools[index].stickySessions?.table?.keys, !keys.isEmpty,

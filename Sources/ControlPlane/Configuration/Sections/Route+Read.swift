@@ -17,7 +17,7 @@ extension Route {
         var match = Match()
         var isCatchAll = true
         if let matchField = section.field("match") {
-            if let read = readMatch(matchField) { match = read }
+            if let read = readMatch(matchField, pools: pools) { match = read }
             if case .mapping(let entries) = matchField.value {
                 isCatchAll = entries.isEmpty
             } else {
@@ -37,9 +37,12 @@ extension Route {
         return (own.applied(to: route), isCatchAll)
     }
 
-    private static func readMatch(_ field: ConfigurationValue) -> Match? {
+    private static func readMatch(_ field: ConfigurationValue, pools: PoolNameResolver) -> Match? {
         let paths = ["path", "path_prefix", "path_starts_with", "path_regex"]
-        let keys = ["host"] + paths + ["methods", "headers", "cookies", "query", "maps", "body", "client"]
+        let keys =
+            ["host"] + paths + [
+                "methods", "headers", "cookies", "query", "maps", "body", "client", "file_exists", "pools_down",
+            ]
         guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         let presentKeys = paths.filter { section.field($0) != nil }
         if presentKeys.count > 1 {
@@ -75,7 +78,22 @@ extension Route {
         section.field("maps")?.checkMapNames()
         match.body = section.readOptional("body", Body.read)
         match.clientAddress = section.readOptional("client", Client.read)
+        match.flagFile = section.readOptional("file_exists", readFlagFile)
+        match.downPools = section.read("pools_down", default: [], pools.downPoolNames)
         return match
+    }
+
+    private static func readFlagFile(_ field: ConfigurationValue) -> String? {
+        guard let path = field.absolutePath(of: "a file") else { return nil }
+        // A path from the request would reveal which files exist before any authentication.
+        guard !path.contains("${"),
+            NginxHAProxyVariableHints.findNginxOrHAProxyVariables(in: path, hasCaptureGroups: false).isEmpty
+        else {
+            field.reportError("must be a fixed path without variables; use 'files' to serve a file if it exists")
+            return nil
+        }
+        field.report.deferCheck(file: .flag(path), at: field)
+        return path
     }
 
     private static func readUniqueValues<Value: Hashable>(

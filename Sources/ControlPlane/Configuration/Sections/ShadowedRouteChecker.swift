@@ -29,6 +29,7 @@ struct ShadowedRouteChecker {
             listener.tcpRoutes?.map {
                 var match = Route.Match()
                 (match.hosts, match.methods, match.clientAddress) = ($0.sniPatterns, $0.alpnProtocols, $0.clientAddress)
+                match.downPools = $0.downPools
                 return Conditions(
                     match: match,
                     isSecure: $0.sniPatterns.isEmpty && $0.alpnProtocols.isEmpty ? $0.clientUsesTLS : true
@@ -37,7 +38,7 @@ struct ShadowedRouteChecker {
             ?? listener.routes.map {
                 Conditions(
                     match: $0.match,
-                    mayFallThrough: $0.schemeIfSchemeOnlyRedirect != nil || $0.selectsPoolFromMap
+                    mayFallThrough: $0.mayFallThrough
                 )
             }
     }
@@ -84,7 +85,7 @@ struct ShadowedRouteChecker {
     }
 
     /// Returns a host pattern and every wildcard pattern that covers it.
-    private static func hosts(covering host: Route.Host?) -> [Route.Host?] {
+    fileprivate static func hosts(covering host: Route.Host?) -> [Route.Host?] {
         switch host {
         case nil: return [nil]
         case .exact(let name), .wildcard(let name):
@@ -94,7 +95,7 @@ struct ShadowedRouteChecker {
     }
 
     /// Returns a path condition, followed by every condition that matches a superset of its paths.
-    private static func paths(covering path: Route.Path?, startLengths: Set<Int>) -> [Route.Path?] {
+    fileprivate static func paths(covering path: Route.Path?, startLengths: Set<Int>) -> [Route.Path?] {
         switch path {
         case nil, .prefix("/"), .startsWith("/"), .regex(".*"), .regex("/.*"): return [nil]
         case .regex: return [path, nil]
@@ -110,16 +111,40 @@ struct ShadowedRouteChecker {
 }
 
 extension Route.Match {
+    /// Whether every request that meets the other conditions certainly meets these.
+    func covers(_ other: Self) -> Bool {
+        let coversHosts: Bool =
+            hosts.isEmpty
+            || !other.hosts.isEmpty
+                && other.hosts.allSatisfy { host in
+                    hosts.contains(where: ShadowedRouteChecker.hosts(covering: host).contains)
+                }
+        return coversHosts && coversIgnoringHostAndPath(other) && coversPath(of: other)
+    }
+
+    func coversPath(of other: Self) -> Bool {
+        let lengths: Set<Int> = if case .startsWith(let start) = path { [start.count] } else { [] }
+        let own: Route.Path? = ShadowedRouteChecker.paths(covering: path, startLengths: [])[0]
+        return ShadowedRouteChecker.paths(covering: other.path, startLengths: lengths).contains(own)
+    }
+
     /// Whether every request that meets the other conditions also meets these, ignoring hosts and paths.
     fileprivate func coversIgnoringHostAndPath(_ other: Self) -> Bool {
         guard methods.isEmpty || !other.methods.isEmpty && other.methods.allSatisfy(methods.contains) else {
             return false
         }
         if let clientAddress, other.clientAddress.map(clientAddress.covers) != true { return false }
+        if flagFile != nil, flagFile != other.flagFile { return false }
+        guard downPools.allSatisfy(other.downPools.contains) else { return false }
         if body != nil, body != other.body { return false }
         return headers.covers(other.headers) && cookies.covers(other.cookies) && query.covers(other.query)
             && mapConditions.covers(other.mapConditions)
     }
+}
+
+extension Route {
+    /// Whether the route passes some matching requests on to later routes.
+    var mayFallThrough: Bool { schemeIfSchemeOnlyRedirect != nil || selectsPoolFromMap }
 }
 
 extension [Route.NamedValue] {

@@ -43,7 +43,7 @@ extension Route {
         return self.authentication != nil
     }
 
-    fileprivate func sharesHost(with other: Self) -> Bool {
+    func sharesHost(with other: Self) -> Bool {
         match.hosts.isEmpty || other.match.hosts.isEmpty
             || match.hosts.contains { other.match.hosts.contains(where: $0.overlaps) }
     }
@@ -59,7 +59,7 @@ extension Route {
         }
     }
 
-    fileprivate func matches(path: String) -> Bool {
+    func matches(path: String) -> Bool {
         switch match.path {
         case .exact(let exact): path == exact
         case .prefix(let prefix): prefix == "/" || (path + "/").hasPrefix(prefix + "/")

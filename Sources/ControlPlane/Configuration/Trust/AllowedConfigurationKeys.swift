@@ -81,6 +81,7 @@ package enum AllowedConfigurationKeys {
             listeners.client_limit.key: cookie header
             listeners.compression: encodings level min_size types
             listeners.cors: credentials expose_headers headers max_age methods origins
+            listeners.error_pages: body type
             listeners.forward_auth: copy_headers host path pool return_to send_headers login_url login_for
             listeners.jwt: audience claim_headers cookie issuer jwks_file jwks_url leeway query
             listeners.limits: body_size concurrent_streams header_count header_size min_rate
@@ -100,8 +101,10 @@ package enum AllowedConfigurationKeys {
             listeners.routes.ban: count counts except for max paths within
             listeners.routes.ban.key: cookie header
             listeners.routes.basic_auth: users_file
+            listeners.routes.error_pages: body type
             listeners.routes.files: directory hidden index precompressed try types
             listeners.routes.jwt: jwks_file jwks_url
+            listeners.routes.match: file_exists path_starts_with pools_down
             listeners.routes.match.maps: exact prefix present regex
             listeners.routes.openid: ca claim_headers client_id client_secret groups_claim issuer path scopes session
             listeners.routes.openid: assume_email_verified login_parameters post_logout_url

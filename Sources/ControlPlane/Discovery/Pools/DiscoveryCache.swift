@@ -63,7 +63,12 @@ struct DiscoveryCache: Sendable {
 
     /// The names of the pool's discovery sources that have never been loaded.
     func neverLoadedSourceNames(ofPool pool: String) -> [String] {
-        hostAddresses.neverLoadedSources(ofPool: pool) + srvRecords.neverLoadedSources(ofPool: pool)
+        hostAddresses.neverLoadedSources(ofPool: pool) + neverLoadedListNames(ofPool: pool)
+    }
+
+    /// The SRV names, files and URLs of a pool that have never been loaded.
+    func neverLoadedListNames(ofPool pool: String) -> [String] {
+        srvRecords.neverLoadedSources(ofPool: pool)
             + backendListsFromFiles.neverLoadedSources(ofPool: pool)
             + backendListsFromURLs.neverLoadedSources(ofPool: pool).map(\.displayName)
     }

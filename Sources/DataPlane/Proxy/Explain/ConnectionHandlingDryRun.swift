@@ -76,11 +76,17 @@ struct ConnectionHandlingDryRun {
         let routes = self.listener.current.settings.routes.baseListenerConfiguration.tcpRoutes ?? []
         let pools = self.listener.current.poolNames
         var matched: Int?
-        let pool = router.poolIndex(for: hello, from: client) { matched = $0 }
+        let isPoolDown: (String) -> Bool = self.listener.current.isPoolDown
+        let pool = router.poolIndex(for: hello, from: client, isPoolDown: isPoolDown) { matched = $0 }
         self.recordRoutes(count: routes.count, matchedIndex: matched) { index in
             RequestDryRunReport.Route(routes[index], number: index + 1, pools: pools)
         } skipReason: { index in
-            "\((router.failedCondition(ofRoute: index, for: hello, from: client) ?? .sni).rawValue) does not match"
+            let failed =
+                router.failedCondition(ofRoute: index, for: hello, from: client, isPoolDown: isPoolDown) ?? .sni
+            guard failed == .poolsDown, let pool = routes[index].downPools.first(where: { !isPoolDown($0) }) else {
+                return "\(failed.rawValue) does not match"
+            }
+            return "pool \(pool) is not down"
         }
         self.recordForwarding(
             toPoolAt: pool,

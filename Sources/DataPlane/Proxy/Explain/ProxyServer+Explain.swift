@@ -45,7 +45,13 @@ extension ProxyServer {
             limits: self.listenerResources.sharedResources(ListenerConcurrencyLimits(listener)),
             loopIdentity: self.listenerResources.cdnLoopID
         )
-        return try await self.explain(request) { settings }
+        var report: RequestDryRunReport = try await self.explain(request) { settings }
+        if listener.routes.contains(where: { !$0.match.downPools.isEmpty })
+            || listener.tcpRoutes?.contains(where: { !$0.downPools.isEmpty }) == true
+        {
+            report.notes.append("no health checks have run, so only a running node can evaluate pools_down")
+        }
+        return report
     }
 
     /// Explains how the listener that `settings` returns would handle a simulated request.

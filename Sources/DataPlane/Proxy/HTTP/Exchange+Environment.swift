@@ -11,4 +11,6 @@ extension Exchange: RequestEnvironment {
         (self.dryRun?.clientHello?.serverName ?? self.connection.clientTLS?.serverName)?.lowercased()
     }
     var arrivalTime: UInt64 { WallClock.unixMilliseconds &- (self.worker.now &- self.stats.startedAt) / 1_000_000 }
+
+    func isPoolDown(_ name: String) -> Bool { self.snapshot.isPoolDown(name) }
 }

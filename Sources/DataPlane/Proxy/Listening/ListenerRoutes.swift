@@ -102,7 +102,12 @@ final class ListenerRoutes: Sendable {
             if let known = previous?.groups.dropFirst(index).first, known.compiled.routes == routes {
                 groups.append(known)
             } else {
-                let compiled = try CompiledRouteGroup(routes, group: index, settingsCache: &prepared)
+                let compiled = try CompiledRouteGroup(
+                    routes,
+                    group: index,
+                    settingsCache: &prepared,
+                    flagFiles: filters.resources.flagFiles
+                )
                 groups.append(try RouteGroupEntry(compiled, filters: filters, oidcAuthenticators: &oidcAuthenticators))
             }
             derivedSettings.add(groups[index].derivedSettings)

@@ -84,6 +84,7 @@ struct ListenerSettings: Sendable {
         var issuedCertificates: IssuedCertificates?
         /// The compiled `maps` lookup tables, or nil if none are configured.
         var maps: CompiledVariableMaps?
+        var flagFiles: FlagFile.Registry = FlagFile.Registry()
         /// The node's ban table and the exempt address ranges.
         var bans: (banTable: BanTable, excepted: [AddressRange])?
         var oidcSessions: OIDCSessionRegistry?

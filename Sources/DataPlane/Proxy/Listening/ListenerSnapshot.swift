@@ -17,6 +17,8 @@ final class ListenerSnapshot {
     /// The values of the identity headers for an unauthenticated request, or nil if the listener has no such headers.
     let identityHeaders: IdentityHeaders?
     private let pools: [PerLoopPoolState]
+    /// The indices of the pools that ``isPoolDown(_:)`` has looked up.
+    private var poolIndices: [String: Int] = [:]
 
     /// Creates a snapshot; `budget` limits the work of evaluating maps, which are unavailable without it.
     init(_ settings: ListenerSettings, pools: [PerLoopPoolState] = [], budget: RuleMatchingCPUBudget? = nil) {
@@ -37,6 +39,17 @@ final class ListenerSnapshot {
 
     /// Returns the pool that a route refers to, with its current backends and their health.
     func pool(at index: Int) -> PerLoopPoolState { self.pools[index].current }
+
+    /// Evaluates `pools_down` for one pool.
+    func isPoolDown(_ name: String) -> Bool {
+        var index: Int? = self.poolIndices[name]
+        if index == nil {
+            index = self.pools.firstIndex { $0.settings.name == name }
+            self.poolIndices[name] = index
+        }
+        guard let pool = index.map(self.pool(at:)) else { return false }
+        return pool.snapshot.areAllBackendsOut && !pool.shared.awaitsBackendList
+    }
 
     func with(_ policy: PeerPolicy) -> ListenerSnapshot {
         var settings: ListenerSettings = self.settings

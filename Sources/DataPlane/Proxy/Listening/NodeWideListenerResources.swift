@@ -22,6 +22,7 @@ final class NodeWideListenerResources: Sendable {
     let authCache = AuthResultCache()
     /// Loads the lookup tables configured as `maps`.
     let mapLoader = VariableMapLoader()
+    let flagFiles: FlagFile.Registry = FlagFile.Registry()
     /// The certificates obtained through ACME.
     let issuedCertificates = IssuedCertificates()
     /// The node's ID in the `CDN-Loop` header, which detects forwarding loops.
@@ -58,6 +59,7 @@ final class NodeWideListenerResources: Sendable {
             authCache: self.authCache,
             issuedCertificates: self.issuedCertificates,
             maps: self.mapLoader.currentMaps,
+            flagFiles: self.flagFiles,
             bans: (self.bans, self.banExemptions.withLockedValue { $0 }),
             oidcSessions: self.oidcSessions,
             cache: self.cache,

@@ -7,12 +7,14 @@ import NIOConcurrencyHelpers
 struct BackendListOnlyReload: Sendable {
     let supervisor: PoolSupervisor
     let backends: [Pool.Backend]
+    let awaitsBackendList: Bool
     /// The pool's old backends plus the added ones at weight 0, so that those are health-checked before they get traffic.
     let backendsUntilFirstHealthCheck: [Pool.Backend]
 
     init(_ supervisor: PoolSupervisor, from old: Pool, to new: Pool) {
         self.supervisor = supervisor
         self.backends = new.backends
+        self.awaitsBackendList = new.awaitsBackendList
         let known = Set(old.backends.map(\.name))
         let added = new.backends.filter { !known.contains($0.name) }.map { backend in
             var backend = backend

@@ -87,7 +87,10 @@ extension Route.Match {
         if self.body != nil { others.append("body") }
         if self.clientAddress != nil { others.append("client") }
         let conditions = others.isEmpty ? "" : "by " + others.joined(separator: ", ")
-        let text = [self.methods.joined(separator: ", "), location, conditions].filter { !$0.isEmpty }.joined(
+        var states: [String] = self.downPools.map { "\($0) is down" }
+        if let file = self.flagFile { states.append("\(file) exists") }
+        let state: String = states.isEmpty ? "" : "while " + states.joined(separator: " and ")
+        let text = [self.methods.joined(separator: ", "), location, conditions, state].filter { !$0.isEmpty }.joined(
             separator: " "
         )
         return text.isEmpty ? "all" : text
@@ -135,6 +138,7 @@ extension TCPListenerRoute {
     var summary: String {
         var words = self.sniPatterns.map(\.summary) + self.alpnProtocols
         if self.clientAddress != nil { words.append("by client") }
+        words += self.downPools.map { "while \($0) is down" }
         return words.isEmpty ? "all" : words.joined(separator: ", ")
     }
 }

@@ -21,6 +21,7 @@ extension TCPProxyStream {
             let index = snapshot.settings.tcpRouter?.poolIndex(
                 for: self.clientHello,
                 from: self.clientInfo.address,
+                isPoolDown: snapshot.isPoolDown,
                 onMatch: { self.stats.routeNumber = $0 + 1 }
             ) ?? snapshot.passthroughPoolIndex(for: self.clientHello)
         else {

@@ -8,4 +8,7 @@ package protocol RequestEnvironment: AnyObject {
     var serverName: String? { get }
     /// When the request head arrived, in Unix milliseconds.
     var arrivalTime: UInt64 { get }
+
+    /// Whether every backend of the named pool is down or drained.
+    func isPoolDown(_ name: String) -> Bool
 }

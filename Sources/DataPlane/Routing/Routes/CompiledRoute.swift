@@ -51,6 +51,10 @@ final class CompiledRoute: @unchecked Sendable {
     let methods: [[UInt8]]
     let valueConditions: [ValueCondition]
     let queryConditions: [QueryCondition]
+    /// Whether the route has `file_exists` or `pools_down`, so that other routes test one flag.
+    private let dependsOnState: Bool
+    private let flagFile: FlagFile?
+    private let downPools: [String]
     /// The templated pool name, if any.
     ///
     /// The route matches only if that pool exists.
@@ -67,12 +71,16 @@ final class CompiledRoute: @unchecked Sendable {
         _ route: Route,
         at location: RouteTablePosition,
         target: RouteTarget,
+        flagFiles: FlagFile.Registry,
         attributes: inout RequestAttributeRegistry
     )
         throws
     {
         self.target = target
         self.routePosition = location
+        self.dependsOnState = route.match.dependsOnState
+        self.flagFile = route.match.flagFile.map(flagFiles.file(at:))
+        self.downPools = route.match.downPools
         self.skipWhenClientTLSEquals = route.schemeIfSchemeOnlyRedirect.map { $0 == "https" }
         self.bodyCondition = try route.match.body.map { try BodyCondition($0, &attributes) }
         self.clientCondition = route.match.clientAddress.map { ClientAddressCondition($0) }
@@ -154,6 +162,11 @@ final class CompiledRoute: @unchecked Sendable {
         }
         if let index = self.valueConditions.firstIndex(where: { !$0.matches(request) }) { return .value(index) }
         if let index = self.queryConditions.firstIndex(where: { !$0.matches(request) }) { return .query(index) }
+        if self.dependsOnState {
+            if self.flagFile?.exists == false { return .file }
+            let index: Int? = self.downPools.firstIndex { request.view.environment?.isPoolDown($0) != true }
+            if let index { return .downPool(index) }
+        }
         return self.canResolvePool(for: request.view) ? nil : .poolName
     }
 

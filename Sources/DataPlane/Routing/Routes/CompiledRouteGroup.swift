@@ -23,7 +23,12 @@ package final class CompiledRouteGroup: Sendable {
     /// Compiles the routes of the group at index `group`.
     ///
     /// - Throws: ``ErrorPageLoadError``, or ``RegularExpression/Failure`` for an unvalidated configuration.
-    package init(_ routes: [Route], group: Int, settingsCache: inout RouteSettingsCache) throws {
+    package init(
+        _ routes: [Route],
+        group: Int,
+        settingsCache: inout RouteSettingsCache,
+        flagFiles: FlagFile.Registry = FlagFile.Registry()
+    ) throws {
         var actions: [RouteActions] = []
         var attributes = RequestAttributeRegistry()
         let compiled = try routes.indices.map { index in
@@ -33,7 +38,13 @@ package final class CompiledRouteGroup: Sendable {
             if let pool = route.poolIndexIfOnlyForwarding,
                 !route.isCached(under: settingsCache.listenerResponseSettings)
             {
-                return try CompiledRoute(route, at: location, target: .pool(pool), attributes: &attributes)
+                return try CompiledRoute(
+                    route,
+                    at: location,
+                    target: .pool(pool),
+                    flagFiles: flagFiles,
+                    attributes: &attributes
+                )
             }
             let shares = try route.splitTargetRoutes.map(\.strippingPathOverrideHeaders).map {
                 RouteActions($0, at: location, prepared: try settingsCache.compiledSettings($0))
@@ -47,7 +58,7 @@ package final class CompiledRouteGroup: Sendable {
                 )
             )
             let target = RouteTarget.actions(Int32(actions.count - 1), group: Int32(group))
-            return try CompiledRoute(route, at: location, target: target, attributes: &attributes)
+            return try CompiledRoute(route, at: location, target: target, flagFiles: flagFiles, attributes: &attributes)
         }
         (self.routes, self.actions, self.attributes) = (routes, actions, RequestAttributesUsedByRoutes(attributes))
         self.modifiesResponses =
@@ -89,5 +100,6 @@ extension Route.Match {
     fileprivate var isUnconditional: Bool {
         self.hosts.isEmpty && self.path == nil && self.methods.isEmpty && self.headers.isEmpty && self.cookies.isEmpty
             && self.query.isEmpty && self.mapConditions.isEmpty && self.body == nil && self.clientAddress == nil
+            && !self.dependsOnState
     }
 }

@@ -12,6 +12,9 @@ package enum RouteCondition: Comparable, Sendable {
     /// A header, cookie or map condition, identified by its index among the route's conditions of those kinds.
     case value(Int)
     case query(Int)
+    case file
+    /// A pool, identified by its index in `pools_down`.
+    case downPool(Int)
     /// The route's pool name template must expand to the name of an existing pool.
     case poolName
     case body
@@ -30,6 +33,8 @@ package enum RouteCondition: Comparable, Sendable {
             names += match.mapConditions.map { "map \($0.name)" }
             return "\(names[index]) does not match"
         case .query(let index): return "query parameter \(match.query[index].name) does not match"
+        case .file: return "the file \(match.flagFile ?? "") does not exist"
+        case .downPool(let index): return "pool \(match.downPools[index]) is not down"
         case .poolName: return "the map lookup returns no known pool"
         case .body: return "the body is missing, is too large or does not match"
         }

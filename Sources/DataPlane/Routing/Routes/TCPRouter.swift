@@ -34,14 +34,23 @@ package struct TCPRouter: Sendable {
     /// Whether routing this client requires waiting for its ClientHello.
     package func needsClientHello(of client: IPAddress?) -> Bool {
         guard self.inspectsClientHello else { return false }
-        let first = self.routes.indices.first { self.clientConditions[$0]?.matches(client) != false }
+        let first = self.routes.indices.first { index in
+            // A route with `pools_down` may leave the client to a later one.
+            self.clientConditions[index]?.matches(client) != false
+                && (self.routes[index].needsClientHello || self.routes[index].downPools.isEmpty)
+        }
         return first.map { self.routes[$0].needsClientHello } ?? false
     }
 
     /// The index of the pool for a client with this ClientHello; nil when no route matches.
     ///
     /// `onMatch` receives the index of the matching route.
-    package func poolIndex(for hello: ClientHello?, from client: IPAddress? = nil, onMatch: (Int) -> Void = { _ in })
+    package func poolIndex(
+        for hello: ClientHello?,
+        from client: IPAddress? = nil,
+        isPoolDown: (String) -> Bool = { _ in false },
+        onMatch: (Int) -> Void = { _ in }
+    )
         -> Int?
     {
         var name = hello?.serverName ?? ""
@@ -53,7 +62,8 @@ package struct TCPRouter: Sendable {
             var walk = CandidateRouteLists.MergeIterator(in: memory)
             self.sniPatterns.forEachCoveringPattern(startingAt: pattern) { walk.add($0, of: self.routeLists) }
             while let index = walk.next(of: self.routeLists) {
-                guard self.failedCondition(ofRoute: index, for: hello, from: client) == nil else { continue }
+                guard self.failedCondition(ofRoute: index, for: hello, from: client, isPoolDown: isPoolDown) == nil
+                else { continue }
                 onMatch(index)
                 guard let split = self.weightedSplitsByRoute[index] else { return self.routes[index].poolIndex }
                 return split.target(for: .random(in: 0 ... .max))?.poolIndex
@@ -63,12 +73,21 @@ package struct TCPRouter: Sendable {
     }
 
     /// A route's condition, named by its configuration key.
-    package enum Condition: String { case sni, client, tls, alpn }
+    package enum Condition: String {
+        case sni, client, tls, alpn
+        case poolsDown = "pools_down"
+    }
 
     /// Returns the first condition other than `sni` that a connection fails, if any.
-    package func failedCondition(ofRoute index: Int, for hello: ClientHello?, from client: IPAddress?) -> Condition? {
+    package func failedCondition(
+        ofRoute index: Int,
+        for hello: ClientHello?,
+        from client: IPAddress?,
+        isPoolDown: (String) -> Bool
+    ) -> Condition? {
         if self.clientConditions[index]?.matches(client) == false { return .client }
         if let isSecure = self.routes[index].clientUsesTLS, isSecure != (hello != nil) { return .tls }
+        if !self.routes[index].downPools.allSatisfy(isPoolDown) { return .poolsDown }
         let wanted = self.routes[index].alpnProtocols
         return wanted.isEmpty || hello?.alpnProtocols.contains(where: wanted.contains) == true ? nil : .alpn
     }
