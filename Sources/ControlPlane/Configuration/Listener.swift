@@ -26,6 +26,11 @@ package struct Listener: Sendable, Equatable {
     package var trustedHeaders: [TrustedHeader] = []
     /// The clients whose `PURGE` requests purge the cache (`purge_from`); if empty, the default, `PURGE` is forwarded.
     package var purgeClients: [AddressRange] = []
+    package var clientIPHeader: ClientIPHeader?
+    /// The addresses that send requests for other clients, and so are never banned.
+    package var downstreamProxies: [AddressRange] {
+        trustedProxies + proxyProtocolSenders + (clientIPHeader?.senders ?? [])
+    }
     /// The node's name in the Via request header.
     ///
     /// None by default, because backends such as nginx do not compress responses to requests with Via.
@@ -77,6 +82,14 @@ package struct Listener: Sendable, Equatable {
     var access = AccessSettings()
     /// Whether routes inherit an authentication method.
     package var authenticatesRequests: Bool { access.authentication != nil }
+
+    /// `client_ip_header`: the header in which a CDN reports the client's address.
+    package struct ClientIPHeader: Sendable, Equatable {
+        /// The lowercase header name.
+        package var name: String
+        /// `from`: the addresses of the CDN.
+        package var senders: [AddressRange]
+    }
 
     /// A forwarding header that is accepted from trusted proxies only if `trusted_headers` lists it.
     package enum TrustedHeader: String, Sendable, CaseIterable {

@@ -122,7 +122,7 @@ extension Listener {
             }
         }
         // Do not warn about plaintext credentials behind a trusted proxy, which may have terminated TLS.
-        guard receivesCredentials, tls == nil, trustedProxies.isEmpty, proxyProtocolSenders.isEmpty,
+        guard receivesCredentials, tls == nil, downstreamProxies.isEmpty,
             address?.isLocalOnly != true
         else {
             return

@@ -1,18 +1,36 @@
 extension Listener {
     /// The keys for trusted proxies and the Via header.
-    static let downstreamProxyKeys = ["accept_proxy", "trusted_proxies", "trusted_headers", "via"]
+    static let downstreamProxyKeys = ["accept_proxy", "trusted_proxies", "trusted_headers", "client_ip_header", "via"]
 
     mutating func readDownstreamProxies(_ section: ConfigurationSection) {
         proxyProtocolSenders = section.field("accept_proxy")?.addressRanges() ?? []
         viaPseudonym = section.readOptional("via") { $0.parseViaPseudonym() }
         trustedProxies = section.field("trusted_proxies")?.addressRanges() ?? []
+        clientIPHeader = section.readOptional("client_ip_header", ClientIPHeader.read)
         guard let fields = section.field("trusted_headers") else { return }
         let names = TrustedHeader.allCases.map(\.rawValue)
         trustedHeaders = fields.list(of: "header names", limit: names.count)
             .compactMap { $0.keyword(oneOf: names).flatMap(TrustedHeader.init) }
+        if trustedHeaders.contains(where: { $0.rawValue == clientIPHeader?.name }) {
+            fields.reportError("would accept the client_ip_header from every trusted proxy; remove that header here")
+        }
         if trustedProxies.isEmpty {
             fields.reportError("has no effect without trusted_proxies; list the proxies that send these headers there")
         }
+    }
+}
+
+extension Listener.ClientIPHeader {
+    fileprivate static func read(_ field: ConfigurationValue) -> Self? {
+        guard let section = ConfigurationSection(field, keys: ["name", "from"]) else { return nil }
+        let name: String? = section.requiredField("name", hintIfMissing: "the CDN's header, such as cf-connecting-ip")?
+            .headerName(except: ["x-forwarded-for", "forwarded"], remedy: "use 'trusted_proxies' for this one")
+        let senders: [AddressRange]? = section.requiredField(
+            "from",
+            hintIfMissing: "the CDN's networks, since anyone else could forge the header"
+        )?.addressRanges()
+        guard let name, let senders else { return nil }
+        return Self(name: name, senders: senders)
     }
 }
 

@@ -77,6 +77,7 @@ package enum AllowedConfigurationKeys {
             listeners.ban.lists: headers interval url
             listeners.basic_auth: realm user_header users users_file
             listeners.cache: max_ttl stale_if_error stale_while_revalidate ttl
+            listeners.client_ip_header: from name
             listeners.client_limit: connections except
             listeners.client_limit.key: cookie header
             listeners.compression: encodings level min_size types

@@ -277,7 +277,7 @@ extension BanService: BanCommandHandler {
             ("is in a ban's except list", configuration.banExemptions),
             (
                 "is a trusted proxy of a listener",
-                configuration.listeners.flatMap { $0.trustedProxies + $0.proxyProtocolSenders }
+                configuration.listeners.flatMap(\.downstreamProxies)
             ),
         ]
         for (why, ranges) in exempt

@@ -8,8 +8,7 @@ import SharedTables
 package final class ListenerBanEnforcer: Sendable {
     private let banTable: BanTable
     private let rateLimitBuckets: TokenBucketTable
-    /// The addresses that are never banned: trusted proxies, PROXY protocol senders, and the exceptions of all ban
-    /// rules.
+    /// The addresses that are never banned: downstream proxies, and the exceptions of all ban rules.
     private let exemptAddresses: AddressSet
     private let blocklists: [IPBlocklist]
 
@@ -19,7 +18,7 @@ package final class ListenerBanEnforcer: Sendable {
     package init(_ listener: Listener, excepted: [AddressRange], banTable: BanTable, rateLimitBuckets: TokenBucketTable)
     {
         (self.banTable, self.rateLimitBuckets) = (banTable, rateLimitBuckets)
-        self.exemptAddresses = AddressSet(listener.trustedProxies + listener.proxyProtocolSenders + excepted)
+        self.exemptAddresses = AddressSet(listener.downstreamProxies + excepted)
         self.blocklists = listener.banRules.flatMap(\.blocklists).map { banTable.blocklist($0) }
     }
 

@@ -46,6 +46,28 @@ package enum ForwardedClientResolver {
         return client
     }
 
+    /// Whether the peer, or a hop that trusted proxies report, is in `hops`.
+    static func hasHop(
+        in hops: AddressSet,
+        _ parser: HeadParser,
+        in bytes: UnsafeRawBufferPointer,
+        peer: EffectiveClientInfo,
+        trustedProxies: AddressSet
+    ) -> Bool {
+        if hops.contains(peer.address) { return true }
+        guard !peer.trustedHeaders.isEmpty else { return false }
+        let element = forwardedElementForClient(parser, in: bytes, trustedProxies: trustedProxies, stoppingAt: hops)
+        let last = clientEndpoint(
+            parser,
+            in: bytes,
+            peer: peer,
+            trustedProxies: trustedProxies,
+            stoppingAt: hops,
+            forwardedElement: element
+        )
+        return last.map { hops.contains($0.address) } ?? false
+    }
+
     /// The port in a `host:port` string, if any.
     private static func port(of host: UnsafeRawBufferPointer) -> UInt16? {
         guard let base = host.baseAddress else { return nil }
@@ -76,6 +98,7 @@ package enum ForwardedClientResolver {
         in bytes: UnsafeRawBufferPointer,
         peer: EffectiveClientInfo,
         trustedProxies: AddressSet,
+        stoppingAt stops: AddressSet? = nil,
         forwardedElement: ForwardedElement?
     ) -> ProxyProtocolHeader.AddressAndPort? {
         if peer.trustedHeaders.contains(.xRealIP), let value = parser.firstValue(of: .xRealIP, in: bytes),
@@ -84,7 +107,7 @@ package enum ForwardedClientResolver {
             return endpoint
         }
         guard parser.hasHeader(.xForwardedFor) else { return forwardedElement?.endpoint }
-        var walk = ProxyChainWalker(trusted: trustedProxies)
+        var walk = ProxyChainWalker(trusted: trustedProxies, stops: stops)
         for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
         where parser.header(index).knownHeader == .xForwardedFor {
             if !walk.walkAddressList(parser.header(index).value.slice(of: bytes)) { break }
@@ -96,14 +119,15 @@ package enum ForwardedClientResolver {
     private static func forwardedElementForClient(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
-        trustedProxies: AddressSet
+        trustedProxies: AddressSet,
+        stoppingAt stops: AddressSet? = nil
     ) -> ForwardedElement? {
         let others = KnownHeaderSet(.xForwardedFor, .xForwardedProto, .xForwardedHost)
         guard !(0..<parser.headerCount).contains(where: { others.contains(parser.header($0).knownHeader) }) else {
             return nil
         }
         var found: ForwardedElement?
-        var walk = ProxyChainWalker(trusted: trustedProxies)
+        var walk = ProxyChainWalker(trusted: trustedProxies, stops: stops)
         for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
         where parser.header(index).knownHeader == .forwarded {
             for element in ForwardedElement.parseAll(of: parser.header(index).value.slice(of: bytes)).reversed() {
@@ -126,6 +150,8 @@ package enum ForwardedClientResolver {
     /// Follows the addresses of proxies back to the client.
     private struct ProxyChainWalker {
         let trusted: AddressSet
+        /// The addresses that end the walk even if they are trusted.
+        let stops: AddressSet?
         var endpoint: ProxyProtocolHeader.AddressAndPort?
         var hopCount = 0
 
@@ -151,7 +177,7 @@ package enum ForwardedClientResolver {
             hopCount += 1
             guard hopCount <= ForwardedClientResolver.maxHops, let next else { return false }
             endpoint = next
-            return trusted.contains(next.address)
+            return trusted.contains(next.address) && stops?.contains(next.address) != true
         }
     }
 }

@@ -9,6 +9,8 @@ final class ProxiedClientInfo: Sendable {
     /// Whether the PROXY header has no addresses, so the sender connects on its own behalf.
     var isProxyProtocolLocal: Bool { self.proxyHeader.map { $0.endpoints == nil } ?? false }
     let peerAddressString: String
+    /// Whether the sender may set the `client_ip_header`.
+    let isCDN: Bool
 
     /// Identifies the client behind a proxy, or returns nil if there is no PROXY header and the peer is not a trusted proxy.
     ///
@@ -26,8 +28,9 @@ final class ProxiedClientInfo: Sendable {
             peer.isSecure = true
         }
         peer.trustedHeaders = listener.current.settings.peerPolicy.trustedHeaders(from: peer.address)
+        self.isCDN = listener.current.settings.peerPolicy.isCDN(peer.address)
         // A direct client that is not a trusted proxy needs only the socket address.
-        guard proxyHeader != nil || !peer.trustedHeaders.isEmpty else { return nil }
+        guard proxyHeader != nil || !peer.trustedHeaders.isEmpty || self.isCDN else { return nil }
         self.socketPeer = EffectiveClientInfo(
             address: socketPeer.address,
             port: socketPeer.port,

@@ -17,6 +17,7 @@ struct FilterChainBuilder {
         let (listener, resources, derived) = (self.listener, self.resources, routes.settingsDerivedFromRoutes)
         let limits = self.limiterFactory.makeLimits(listener.rateLimit, listener.clientLimit, bans: listener.banRules)
         var filters: [(any HTTPFilter)?] = [
+            listener.clientIPHeader.map { ClientIPHeaderFilter(name: $0.name) },
             listener.cors.map(CORSFilter.init),
             TokenRedactionFilter(parameters: derived.tokenQueryParameters),
             // ACME challenges bypass bans and limits, or certificate issuance could fail.

@@ -44,7 +44,10 @@ extension ClientConnection {
 
     private func updateTrustedHeaders() {
         let sender: EffectiveClientInfo = self.proxiedClient?.sender ?? self.client
-        guard sender.trustedHeaders != self.listener.current.settings.peerPolicy.trustedHeaders(from: sender.address)
+        guard
+            sender.trustedHeaders != self.listener.current.settings.peerPolicy.trustedHeaders(from: sender.address)
+                || (self.proxiedClient?.isCDN == true)
+                    != self.listener.current.settings.peerPolicy.isCDN(sender.address)
         else { return }
         self.client = self.socketPeer
         self.setProxiedClientInfo(proxyHeader: self.proxiedClient?.proxyHeader)

@@ -2,15 +2,21 @@ import HTTPWire
 import Routing
 
 extension ClientConnection {
-    /// Takes the client from the forwarding headers of the just-parsed request, if the peer is a trusted proxy.
+    /// Takes the client from the forwarding headers of the just-parsed request, if the peer is a trusted proxy or a CDN.
     func resolveForwardedClient(_ rawHead: UnsafeRawBufferPointer, from proxyInfo: ProxiedClientInfo) {
-        guard !proxyInfo.sender.trustedHeaders.isEmpty else { return }
-        let before = self.client.address
-        self.client = ForwardedClientResolver.resolveClient(
-            self.worker.parser,
+        let peer: EffectiveClientInfo = proxyInfo.sender
+        guard !peer.trustedHeaders.isEmpty || proxyInfo.isCDN else { return }
+        let (before, parser, snapshot) = (self.client.address, self.worker.parser, self.listener.current)
+        let proxies: AddressSet = snapshot.settings.peerPolicy.trustedProxies
+        self.client =
+            peer.trustedHeaders.isEmpty
+            ? peer : ForwardedClientResolver.resolveClient(parser, in: rawHead, peer: peer, trustedProxies: proxies)
+        snapshot.settings.peerPolicy.clientIPResolver?.resolve(
+            &self.client,
+            parser,
             in: rawHead,
-            peer: proxyInfo.sender,
-            trustedProxies: self.listener.current.settings.peerPolicy.trustedProxies
+            peer: peer,
+            trustedProxies: proxies
         )
         if self.client.address != before { self.clientAddressString = self.client.addressString }
     }

@@ -15,7 +15,8 @@ struct PeerPolicy: Sendable, Equatable {
     /// The proxies whose forwarding headers are trusted.
     let trustedProxies: AddressSet
     let trustedForwardingHeaders: TrustedForwardingHeaders
-    /// Whether `accept_proxy` or trusted proxies are configured.
+    let clientIPResolver: ClientIPResolver?
+    /// Whether `accept_proxy`, `client_ip_header` or trusted proxies are configured.
     let isBehindTrustedProxies: Bool
 
     init(_ listener: Listener) {
@@ -24,7 +25,10 @@ struct PeerPolicy: Sendable, Equatable {
         self.infersHTTPSFromProxyPort = listener.infersHTTPSFromPROXYHeaderPort
         self.trustedProxies = AddressSet(listener.trustedProxies)
         self.trustedForwardingHeaders = TrustedForwardingHeaders(listener)
-        self.isBehindTrustedProxies = !self.proxyProtocolPeers.isEmpty || !self.trustedProxies.isEmpty
+        self.clientIPResolver = listener.clientIPHeader.map {
+            ClientIPResolver(name: $0.name, senders: AddressSet($0.senders))
+        }
+        self.isBehindTrustedProxies = !listener.downstreamProxies.isEmpty
     }
 
     /// Whether the peer of a socket may use the listener.
@@ -32,6 +36,9 @@ struct PeerPolicy: Sendable, Equatable {
         (self.allowedPeers.isEmpty || self.allowedPeers.contains(peer))
             && (!withProxyHeader || self.proxyProtocolPeers.contains(peer))
     }
+
+    /// Whether a sender may set the `client_ip_header`.
+    func isCDN(_ sender: IPAddress?) -> Bool { self.clientIPResolver?.senders.contains(sender) == true }
 
     /// The forwarding headers that are trusted in a sender's requests.
     func trustedHeaders(from sender: IPAddress?) -> TrustedForwardingHeaders {
