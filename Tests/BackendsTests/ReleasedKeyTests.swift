@@ -26,7 +26,8 @@ struct ReleasedKeyTests {
         for (name, key) in keys {
             let table = TokenBucketTable(setCount: 1)
             let limit = RateLimit(requestsPerPeriod: 10, period: .seconds(1), burst: 10, bucketKey: key)
-            let limiter = LimiterFactory(listenerName: "web", tokenBuckets: table).makeLimiter(limit, route: "2")
+            let limiter = LimiterFactory(listenerName: "web", tokenBuckets: table).makeLimiters([limit], route: "2")
+                .first
             let client = EffectiveClientInfo(address: IPAddress("192.0.2.1"), isSecure: false)
             _ = Sample.withRequest(line: "GET /a HTTP/1.1", headers: ["X-User: u", "Cookie: id=1"]) {
                 limiter?.takeTokenOrDelay(for: RequestView($0, $1, client: client), now: 1)

@@ -19,7 +19,8 @@ import Testing
             exemptAddresses: [Self.office]
         )
         #expect(try load(Sample.routes("- {pool: api, \(line)}")).listeners[0].routes[0].clientLimit == expected)
-        let rate = try load(Sample.listener("rate_limit: {requests: 9, except: [10.0.0.0/8]}")).listeners[0].rateLimit
+        let rate = try load(Sample.listener("rate_limit: {requests: 9, except: [10.0.0.0/8]}")).listeners[0].rateLimits
+            .first
         #expect(rate?.exemptAddresses == [Self.office])
     }
 
@@ -39,7 +40,7 @@ import Testing
             bucketKey: .clientIP,
             exemptAddresses: [Self.office]
         )
-        #expect(listener.rateLimit == rate)
+        #expect(listener.rateLimits.first == rate)
         #expect(listener.clientLimit == ClientConcurrencyLimit(maxConnections: 5, exemptAddresses: [Self.office]))
     }
 

@@ -8,7 +8,8 @@ import Testing
         let written = #""${client_ip} ${header:x-tenant|none}""#
         let pool = try load(Sample.pool("algorithm: maglev", "hash_key: \(written)")).pools[0]
         #expect(pool.hashKey == text)
-        let limit = try load(Sample.listener("rate_limit: {requests: 20, key: \(written)}")).listeners[0].rateLimit
+        let limit = try load(Sample.listener("rate_limit: {requests: 20, key: \(written)}")).listeners[0].rateLimits
+            .first
         #expect(limit?.bucketKey == text)
         let route = "- {pools: [{pool: api}], split_key: \(written)}"
         guard case .split(_, let key) = try load(Sample.routes(route)).listeners[0].routes[0].target else {

@@ -4,16 +4,16 @@ import Testing
 
 @Suite struct RateLimitTests {
     @Test func allButTheNumberHasADefault() throws {
-        #expect(try load(Sample.minimal).listeners[0].rateLimit == nil)
-        let limit = try load(Sample.listener("rate_limit: {requests: 20}")).listeners[0].rateLimit
+        #expect(try load(Sample.minimal).listeners[0].rateLimits.first == nil)
+        let limit = try load(Sample.listener("rate_limit: {requests: 20}")).listeners[0].rateLimits.first
         #expect(limit == RateLimit(requestsPerPeriod: 20, period: .seconds(1), burst: 20, bucketKey: nil))
     }
 
     @Test func everyKeyIsReadForListenersAndRoutes() throws {
         let line = "rate_limit: {requests: 100, per: 1m, burst: 5, key: {header: X-User}}"
         let expected = RateLimit(requestsPerPeriod: 100, period: .seconds(60), burst: 5, bucketKey: .header("x-user"))
-        #expect(try load(Sample.listener(line)).listeners[0].rateLimit == expected)
-        #expect(try load(Sample.routes("- {pool: api, \(line)}")).listeners[0].routes[0].rateLimit == expected)
+        #expect(try load(Sample.listener(line)).listeners[0].rateLimits.first == expected)
+        #expect(try load(Sample.routes("- {pool: api, \(line)}")).listeners[0].routes[0].rateLimits.first == expected)
     }
 
     @Test func listenersAndTheNodeHaveConcurrencyLimits() throws {

@@ -243,7 +243,7 @@ struct AnnotationTests {
     func errorsAndGlobalLimit() throws {
         let route = try #require(try outcome(Self.samples[10]).routes.first)
         #expect(route.responseSettings.interceptedStatuses == [404...404, 503...503])
-        let limit = try #require(route.rateLimit)
+        let limit = try #require(route.rateLimits.first)
         #expect(
             limit.requestsPerPeriod == 7 && limit.period == .seconds(60) && limit.bucketKey != nil
                 && limit.exemptAddresses.count == 1

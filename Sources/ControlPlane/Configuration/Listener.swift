@@ -43,8 +43,8 @@ package struct Listener: Sendable, Equatable {
     package var isHTTP2Enabled = true
     /// Whether HTTP/3 is enabled on the same UDP port; default false.
     package var isHTTP3Enabled = false
-    /// The listener-wide rate limit; none by default.
-    package var rateLimit: RateLimit?
+    /// The listener-wide rate limits; none by default.
+    package var rateLimits: [RateLimit] = []
     /// The per-client concurrency limit; unlimited by default.
     package var clientLimit: ClientConcurrencyLimit?
     /// `ban`: ban rules and blocklists.

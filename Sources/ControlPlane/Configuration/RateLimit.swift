@@ -1,4 +1,4 @@
-/// The `rate_limit` of a listener or route: one token bucket per key, with 429 when it is empty.
+/// An entry of the `rate_limit` of a listener or route: one token bucket per key, with 429 when it is empty.
 ///
 /// TCP listeners count new connections, and UDP listeners new sessions.
 ///
@@ -18,4 +18,8 @@ package struct RateLimit: Sendable, Equatable {
     package var bucketKey: Pool.HashKey?
     /// Exempt clients, such as the health checks of a layer 4 load balancer.
     package var exemptAddresses: [AddressRange] = []
+    /// The name under which routes and listeners share the buckets; nil, the default, shares none.
+    package var name: String?
+    /// How long a request within the burst may wait for the rate to allow it; nil, the default, forwards it at once.
+    package var maxDelay: Duration?
 }

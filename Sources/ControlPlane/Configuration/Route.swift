@@ -44,8 +44,8 @@ package struct Route: Sendable, Equatable {
         package var limits = Limits()
         /// Overrides the pool's retry policy.
         @Boxed package var retries: RetrySettings?
-        /// The route's rate limit, applied in addition to the listener's.
-        @Boxed package var rateLimit: RateLimit?
+        /// The route's rate limits, applied in addition to the listener's.
+        package var rateLimits: [RateLimit] = []
         /// The route's per-client concurrency limit, applied in addition to the listener's.
         @Boxed package var clientLimit: ClientConcurrencyLimit?
         package var queuePriority: Priority = .normal

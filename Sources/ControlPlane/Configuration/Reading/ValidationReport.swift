@@ -30,6 +30,8 @@ final class ValidationReport {
     private var pendingFileChecks: [(file: ReferencedFile, path: String, location: SourceLocation)] = []
     /// The map names that templates may use.
     var mapNames: [String] = []
+    /// The first rate limit of each name, with which the others must agree.
+    var rateLimitsByName: [String: RateLimit.Definition] = [:]
     /// The dynamic sources that add routes to each listener, by listener name.
     var dynamicSourcesByListener: [String: Set<DynamicConfigSourceKind>] = [:]
     /// The configuration from a cluster-wide rollout, if any, and the index of its first file; all later files belong

@@ -27,9 +27,9 @@ extension ClientConcurrencyLimit {
 extension Listener {
     /// Parses the `rate_limit` and `client_limit` of a TCP or UDP listener; `countKey` is `connections` or `sessions`.
     mutating func readClientLimits(_ section: ConfigurationSection, countKey: String) {
-        rateLimit = section.readOptional("rate_limit") { field in
+        rateLimits = section.read("rate_limit", default: []) { field in
             // TCP and UDP rate limits can only be keyed by client IP, since they apply before any data is read.
-            RateLimit.read(field, countKey: countKey) { $0.keyword(oneOf: ["client_ip"]).map { _ in .clientIP } }
+            RateLimit.readAll(field, countKey: countKey) { $0.keyword(oneOf: ["client_ip"]).map { _ in .clientIP } }
         }
         clientLimit = section.readOptional("client_limit") { ClientConcurrencyLimit.read($0, countKey: countKey) }
     }

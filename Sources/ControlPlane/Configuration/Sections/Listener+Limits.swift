@@ -5,7 +5,7 @@ extension Listener {
     mutating func readLimits(_ section: ConfigurationSection) {
         maxConnections = section.readOptional("max_connections") { $0.integer(in: .validConcurrencyLimits) }
         maxRequests = section.readOptional("max_requests") { $0.integer(in: .validConcurrencyLimits) }
-        rateLimit = section.readOptional("rate_limit", RateLimit.read)
+        rateLimits = section.read("rate_limit", default: [], RateLimit.readAll)
         clientLimit = section.readOptional("client_limit", ClientConcurrencyLimit.read)
     }
 }

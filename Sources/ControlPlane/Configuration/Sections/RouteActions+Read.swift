@@ -23,7 +23,7 @@ extension Route {
         self.mirror = section.readOptional("mirror") { Mirror.read($0, pools: pools) }
         self.timeouts = section.read("timeouts", default: Timeouts(), Timeouts.read)
         self.limits = section.read("limits", default: Limits(), Limits.read)
-        self.rateLimit = section.readOptional("rate_limit", RateLimit.read)
+        self.rateLimits = section.read("rate_limit", default: [], RateLimit.readAll)
         self.clientLimit = section.readOptional("client_limit", ClientConcurrencyLimit.read)
         self.banRules = BanRule.readAll(section, in: .route)
         self.retries = section.readOptional("retries", RetrySettings.readForRoute)

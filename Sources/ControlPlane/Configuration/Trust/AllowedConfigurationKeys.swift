@@ -90,7 +90,7 @@ package enum AllowedConfigurationKeys {
             listeners.openid: ca claim_headers client_id client_secret groups_claim issuer path scopes session
             listeners.openid: assume_email_verified login_parameters post_logout_url
             listeners.openid.allow: claims domains emails groups
-            listeners.rate_limit: burst except per requests
+            listeners.rate_limit: burst except max_delay name per requests
             listeners.rate_limit.key: cookie header
             listeners.response_rules: expires status
             listeners.response_rules.headers: add remove set
@@ -110,6 +110,7 @@ package enum AllowedConfigurationKeys {
             listeners.routes.openid: ca claim_headers client_id client_secret groups_claim issuer path scopes session
             listeners.routes.openid: assume_email_verified login_parameters post_logout_url
             listeners.routes.openid.allow: claims domains emails groups
+            listeners.routes.rate_limit: max_delay name
             listeners.sessions: limit responses
             listeners.timeouts: body head idle
             listeners.tls: alpn auto ciphers minimum_version strict_sni

@@ -57,20 +57,30 @@ package final class ClientConcurrencyLimiter: Sendable {
 
 /// The limits on each client of a listener with `protocol: tcp` or `udp`.
 package final class L4ClientLimits: Sendable {
-    private let rateLimiter: RateLimiter?
+    private let rateLimiters: [RateLimiter]
     private let clientLimiter: ClientConcurrencyLimiter?
 
     /// Returns nil if there are no limits, and for HTTP listeners, which limit requests instead.
     package init?(_ listener: Listener, factory: LimiterFactory) {
-        self.rateLimiter = factory.makeLimiter(listener.rateLimit)
+        self.rateLimiters = factory.makeLimiters(listener.rateLimits)
         self.clientLimiter = factory.makeLimiter(listener.clientLimit)
         let isHTTP = listener.tcpRoutes == nil && listener.udpSessionLimits == nil
-        if isHTTP || self.rateLimiter == nil && self.clientLimiter == nil { return nil }
+        if isHTTP || self.rateLimiters.isEmpty && self.clientLimiter == nil { return nil }
     }
 
     /// Admits or rejects a new TCP connection or UDP session.
     package func admit(_ address: IPAddress?, now: UInt64) -> ClientLimitCheckResult {
-        if self.rateLimiter?.takeTokenOrDelay(for: address, now: now) != nil { return .rejected(.rateLimited) }
+        for (index, limiter) in self.rateLimiters.enumerated() {
+            guard let key = limiter.bucketKey(for: address),
+                case .empty = limiter.table.takeToken(from: limiter.bucket, key: key, now: now)
+            else { continue }
+            for passed in self.rateLimiters[..<index] {
+                if let key = passed.bucketKey(for: address) {
+                    passed.table.returnToken(to: passed.bucket, key: key, now: now)
+                }
+            }
+            return .rejected(.rateLimited)
+        }
         return self.clientLimiter?.admit(address) ?? .unlimited
     }
 }

@@ -23,8 +23,10 @@ struct TokenBucket: Sendable, Equatable {
     init(_ limit: RateLimit) {
         self.tokenRefillInterval = max(1, limit.period.nanoseconds / UInt64(limit.requestsPerPeriod))
         let (fillTime, overflow) = self.tokenRefillInterval.multipliedReportingOverflow(by: UInt64(limit.burst))
-        self.fullRefillNanoseconds =
-            overflow ? Self.maxFullRefillNanoseconds : min(fillTime, Self.maxFullRefillNanoseconds)
+        // A delayed request waits until the tokens before its own are refilled, so `max_delay` caps the bucket's size.
+        let interval: UInt64 = self.tokenRefillInterval
+        let cap: UInt64 = limit.maxDelay.map { $0.nanoseconds + interval } ?? Self.maxFullRefillNanoseconds
+        self.fullRefillNanoseconds = overflow ? cap : min(fillTime, cap)
     }
 
     /// Creates a bucket of `count` tokens that refills in one minute.

@@ -60,12 +60,16 @@ package final class TokenBucketTable: Sendable {
     ///   - now: The monotonic time in nanoseconds.
     /// - Returns: Nil on success; otherwise the nanoseconds until the next token.
     func takeTokenOrDelay(from bucket: TokenBucket, key: UInt64, now: UInt64) -> UInt64? {
+        if case .empty(let wait) = self.takeToken(from: bucket, key: key, now: now) { wait } else { nil }
+    }
+
+    func takeToken(from bucket: TokenBucket, key: UInt64, now: UInt64) -> TokenBucket.Result {
         let entry = self.entryIndex(of: key, now: now)
         var seen = (self.bucketFullTimes + entry).pointee.load(ordering: .relaxed)
         while true {
             switch bucket.takeToken(bucketFullAt: seen, now: now) {
             case .empty(let wait):
-                return wait
+                return .empty(wait: wait)
             case .taken(let next):
                 let (isDone, current) = (self.bucketFullTimes + entry).pointee.weakCompareExchange(
                     expected: seen,
@@ -80,10 +84,29 @@ package final class TokenBucketTable: Sendable {
                     if !self.hasUnreportedUsage.load(ordering: .relaxed) {
                         self.hasUnreportedUsage.store(true, ordering: .relaxed)
                     }
-                    return nil
+                    return .taken(fullAt: next)
                 }
                 seen = current
             }
+        }
+    }
+
+    /// Puts a token back; other nodes keep counting it if it has already been reported to them.
+    func returnToken(to bucket: TokenBucket, key: UInt64, now: UInt64) {
+        let entry: Int = self.entryIndex(of: key, now: now)
+        Self.subtract(bucket.tokenRefillInterval, from: self.bucketFullTimes + entry)
+        Self.subtract(bucket.tokenRefillInterval, from: self.unreportedUsageNanoseconds + entry)
+    }
+
+    /// Subtracts without going below zero.
+    private static func subtract(_ amount: UInt64, from value: UnsafeMutablePointer<Atomic<UInt64>>) {
+        var (isDone, seen): (Bool, UInt64) = (false, value.pointee.load(ordering: .relaxed))
+        while !isDone {
+            (isDone, seen) = value.pointee.weakCompareExchange(
+                expected: seen,
+                desired: seen - min(seen, amount),
+                ordering: .relaxed
+            )
         }
     }
 

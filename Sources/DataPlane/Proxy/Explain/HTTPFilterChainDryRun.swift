@@ -1,3 +1,4 @@
+import ApusConfiguration
 import ClientLimits
 import HTTPWire
 import Routing
@@ -34,7 +35,10 @@ struct HTTPFilterChainDryRun {
             guard case .suspend = filter.onRequest(request, context) else { return .next }
             self.isOIDCCallbackOrLogout = true
             return .reject(RequestRejection(.unauthorized))
-        case is RateLimitFilter: return self.recordSkipped(filterName: "rate_limit")
+        case is RateLimitDelayFilter: return .next
+        case let filter as RateLimitFilter:
+            let detail: String = filter.limiter.isStandalone ? "" : " (\(filter.limiter.limit.summary))"
+            return self.recordSkipped(filterName: "rate_limit", result: "not run" + detail)
         case is ClientConcurrencyLimitFilter: return self.recordSkipped(filterName: "client_limit")
         case is MaxConcurrentRequestsFilter: return self.recordSkipped(filterName: "max_requests")
         case is MirrorFilter: return self.recordSkipped(filterName: "mirror")

@@ -15,7 +15,7 @@ struct FilterChainBuilder {
     /// The listener-wide filters that run on every request before routing.
     private func filtersBeforeRouting(_ routes: ListenerRoutes) -> FilterChain? {
         let (listener, resources, derived) = (self.listener, self.resources, routes.settingsDerivedFromRoutes)
-        let limits = self.limiterFactory.makeLimits(listener.rateLimit, listener.clientLimit, bans: listener.banRules)
+        let limits = self.limiterFactory.makeLimits(listener.rateLimits, listener.clientLimit, bans: listener.banRules)
         var filters: [(any HTTPFilter)?] = [
             listener.clientIPHeader.map { ClientIPHeaderFilter(name: $0.name) },
             listener.cors.map(CORSFilter.init),
@@ -65,12 +65,15 @@ struct FilterChainBuilder {
             self.hasListenerLimits ? PostAuthLimitsFilter(awaiting: identity) : nil,
         ]
         filters += Self.filters(for: limits, awaiting: identity)
+        let delay: RateLimitDelayFilter? = self.delayFilter(for: route)
         filters += [
+            delay,
             // A preflight counts against limits, but skips authentication because browsers send it without credentials.
             route.cors == nil ? nil : CORSPreflightFilter(),
             try self.authenticationFilter(for: route, identityHeaders: identity.headerNames, oidc: &oidc),
             // Limits that are keyed by the user's identity run here, including the listener's.
             defersLimits ? PostAuthLimitsFilter() : nil,
+            defersLimits ? delay : nil,
         ]
         for (share, shareRoute) in zip([actions] + actions.splitTargetActions, [route] + route.splitTargetRoutes) {
             // The route authenticates and matches the requests of all its destinations.
@@ -98,14 +101,20 @@ struct FilterChainBuilder {
         let preflight = self.listener.cors != nil && !derived.hasRouteSpecificCORS ? CORSPreflightFilter() : nil
         return ListenerFilterChains(
             preRoutingChain: self.filtersBeforeRouting(routes),
-            forwardOnlyRouteChain: FilterChain([deferredLimits, CompressionFilter(responsePolicy)]),
-            noRouteChain: FilterChain([deferredLimits, preflight]),
+            forwardOnlyRouteChain: FilterChain([deferredLimits, self.delayFilter(), CompressionFilter(responsePolicy)]),
+            noRouteChain: FilterChain([deferredLimits, self.delayFilter(), preflight]),
             chainsByRouteGroup: routes.filterChains
         )
     }
 
+    /// Returns the filter in which a request waits for the listener's and the route's limits together, if any delays.
+    private func delayFilter(for route: Route? = nil) -> RateLimitDelayFilter? {
+        let limits: [RateLimit] = self.listener.rateLimits + (route?.rateLimits ?? [])
+        return limits.contains { $0.maxDelay != nil } ? RateLimitDelayFilter() : nil
+    }
+
     private var hasListenerLimits: Bool {
-        self.listener.rateLimit != nil || self.listener.clientLimit != nil || !self.listener.banRules.isEmpty
+        !self.listener.rateLimits.isEmpty || self.listener.clientLimit != nil || !self.listener.banRules.isEmpty
     }
 
     private static func filters(for limits: [RequestLimit], awaiting identity: IdentityHeadersAwaitingAuth) -> [(

@@ -25,6 +25,10 @@ final class ExchangeExtras {
     var suspendedDispatch: SuspendedDispatch?
     /// Set while the request is suspended before a backend is picked.
     var suspensionReason: RequestSuspensionReason?
+    /// The timer that ends a filter's delay.
+    var resumption: Scheduled<Void>?
+    /// The nanoseconds for which filters have deliberately delayed the request.
+    var delay: UInt64 = 0
     /// The number of body bytes inspected but not yet forwarded.
     var bufferedBodyBytes = 0
     /// The buffered body bytes that have been written to a backend which has yet to accept them.
@@ -94,6 +98,7 @@ final class ExchangeExtras {
         self.releaseReplayCharge(on: worker)
         self.responseBuffer.take()?.discard()
         self.retryPermits.releaseAll()
+        self.resumption.take()?.cancel()
         if let timer = self.requestTimer { worker.timers.remove(timer) }
         if let timer = self.attemptTimer { worker.timers.remove(timer) }
         self.releaseClientResources()

@@ -17,7 +17,12 @@ final class RequestTimer: TimerWheelEntry {
     static func start(for exchange: Exchange, timeout: UInt64) {
         let timer = exchange.extras?.requestTimer ?? RequestTimer(for: exchange)
         exchange.ensureExtras().requestTimer = timer
-        exchange.worker.timers.setDeadline(timer, now: exchange.stats.startedAt, after: timeout)
+        // A delay does not count, or a client could use it to make a healthy backend time out.
+        exchange.worker.timers.setDeadline(
+            timer,
+            now: exchange.stats.startedAt &+ exchange.ensureExtras().delay,
+            after: timeout
+        )
     }
 
     /// Starts the timer for the attempt that is about to send the request; `timeout` is in nanoseconds.

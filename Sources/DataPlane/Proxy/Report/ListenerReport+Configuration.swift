@@ -9,7 +9,7 @@ extension ListenerReport {
         self.name = listener.name
         self.protocolName = listener.udpSessionLimits != nil ? "udp" : listener.tcpRoutes != nil ? "tcp" : "http"
         self.usesTLS = listener.tls != nil
-        self.clientLimitDescription = Self.limitSummary(listener.rateLimit, listener.clientLimit)
+        self.clientLimitDescription = Self.limitSummary(listener.rateLimits, listener.clientLimit)
         self.routes =
             listener.tcpRoutes.map { routes in
                 routes.map { route in
@@ -25,7 +25,7 @@ extension ListenerReport {
         reports.reserveCapacity(listener.routeGroups.reduce(0) { $0 + $1.count })
         for route in listener.routeGroups.joined() {
             let target = route.targetSummary(poolNames: poolNames)
-            let limit = Self.limitSummary(route.rateLimit, route.clientLimit)
+            let limit = Self.limitSummary(route.rateLimits, route.clientLimit)
             reports.append(
                 RouteReport(match: secrets.redactPath(in: route.match.summary), target: target, limit: limit)
             )
@@ -34,8 +34,9 @@ extension ListenerReport {
     }
 
     /// Summarizes the limits, such as `100 per 1s by client_ip, 20 at a time by client_ip`; nil if there are none.
-    private static func limitSummary(_ rate: RateLimit?, _ clientLimit: ClientConcurrencyLimit?) -> String? {
-        let texts = [rate?.summary, clientLimit.map { "\($0.maxConnections) at a time by \($0.clientKey.summary)" }]
+    private static func limitSummary(_ rates: [RateLimit], _ clientLimit: ClientConcurrencyLimit?) -> String? {
+        let texts: [String?] =
+            rates.map(\.summary) + [clientLimit.map { "\($0.maxConnections) at a time by \($0.clientKey.summary)" }]
         return texts.contains { $0 != nil } ? texts.compactMap(\.self).joined(separator: ", ") : nil
     }
 }
@@ -49,9 +50,11 @@ extension RouteReport {
 
 extension RateLimit {
     /// A summary of the rate limit, such as `100 per 1s by client_ip`.
-    fileprivate var summary: String {
-        "\(self.requestsPerPeriod) per \(self.period.configurationText)"
-            + (self.bucketKey.map { " by \($0.summary)" } ?? "")
+    var summary: String {
+        var text: String = "\(self.requestsPerPeriod) per \(self.period.configurationText)"
+        if let key = self.bucketKey { text += " by \(key.summary)" }
+        if let delay = self.maxDelay { text += " with a delay of up to \(delay.configurationText)" }
+        return self.name.map { "\($0): \(text)" } ?? text
     }
 }
 

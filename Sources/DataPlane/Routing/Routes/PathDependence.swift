@@ -6,7 +6,8 @@ package import ApusConfiguration
 extension Listener {
     /// Whether the key of the listener's rate limit or per-client concurrency limit depends on the request path.
     package var hasPathKeyedLimit: Bool {
-        self.rateLimit?.bucketKey?.dependsOnPath == true || self.clientLimit?.clientKey.dependsOnPath == true
+        self.rateLimits.contains { $0.bucketKey?.dependsOnPath == true }
+            || self.clientLimit?.clientKey.dependsOnPath == true
     }
 }
 
@@ -49,7 +50,8 @@ extension Route {
     }
 
     private var hasPathKeyedLimit: Bool {
-        self.rateLimit?.bucketKey?.dependsOnPath == true || self.clientLimit?.clientKey.dependsOnPath == true
+        self.rateLimits.contains { $0.bucketKey?.dependsOnPath == true }
+            || self.clientLimit?.clientKey.dependsOnPath == true
     }
 
     /// Whether the request sent to the backend includes a value looked up in the configuration's `maps`.

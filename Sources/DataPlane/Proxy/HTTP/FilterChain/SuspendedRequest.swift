@@ -50,6 +50,16 @@ final class SuspendedRequest: @unchecked Sendable {
         if self.isSuspended { ExchangeTimeoutHandler.startIdleTimeout(of: self.exchange) }
     }
 
+    /// Passes the request to the next filter after a delay in nanoseconds.
+    func resume(after delay: UInt64) {
+        guard self.isSuspended, let extras = self.exchange.extras else { return }
+        extras.delay += delay
+        extras.resumption = self.eventLoop.scheduleTask(in: .nanoseconds(Int64(delay))) {
+            if self.isSuspended { self.exchange.extras?.resumption = nil }
+            self.resume { _, _ in .next }
+        }
+    }
+
     /// Resumes the request with the filter's final decision, unless the request has ended.
     func resume(_ makeFilterResult: (RequestView, FilterContext) -> FilterResult) {
         guard self.isSuspended else { return }

@@ -1,0 +1,55 @@
+import ApusConfiguration
+package import Routing
+
+/// The tokens that one request has taken.
+///
+/// A request takes one token per name, and returns all tokens of a list if one of its limits rejects the request.
+package struct RateLimitTokens {
+    private struct Token {
+        var limiter: RateLimiter
+        let key: UInt64
+        /// When the bucket would have been full without this token, which is when the rate allows the request.
+        let dueAt: UInt64
+    }
+
+    private var tokens: [Token] = []
+    /// When the limits with `max_delay` allow the request, in monotonic nanoseconds.
+    package private(set) var readyAt: UInt64 = 0
+
+    package init() {}
+
+    /// Applies a limit.
+    ///
+    /// Returns nil if the request is allowed; otherwise the nanoseconds until the next token.
+    package mutating func take(from limiter: RateLimiter, for request: RequestView, now: UInt64) -> UInt64? {
+        guard let key = limiter.bucketKey(for: request) else { return nil }
+        let held: Int? = limiter.limit.name.flatMap { name in self.tokens.firstIndex { $0.limiter.limit.name == name } }
+        let result: TokenBucket.Result
+        if let held {
+            // The token is already taken, but this limit may have a smaller burst or another delay.
+            self.tokens[held].limiter = limiter
+            result = limiter.bucket.takeToken(bucketFullAt: self.tokens[held].dueAt, now: now)
+        } else {
+            result = limiter.table.takeToken(from: limiter.bucket, key: key, now: now)
+        }
+        switch result {
+        case .taken(let fullAt):
+            let dueAt: UInt64 = fullAt - limiter.bucket.tokenRefillInterval
+            if held == nil { self.tokens.append(Token(limiter: limiter, key: key, dueAt: dueAt)) }
+            if limiter.limit.maxDelay != nil { self.readyAt = max(self.readyAt, dueAt) }
+            return nil
+        case .empty(let wait):
+            for token in self.tokens where token.limiter.listID == limiter.listID {
+                limiter.table.returnToken(to: token.limiter.bucket, key: token.key, now: now)
+            }
+            self.reset()
+            return wait
+        }
+    }
+
+    /// Prepares for another request.
+    package mutating func reset() {
+        self.tokens.removeAll(keepingCapacity: true)
+        self.readyAt = 0
+    }
+}
