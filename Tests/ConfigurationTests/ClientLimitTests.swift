@@ -74,7 +74,7 @@ import Testing
         ErrorCase(
             Sample.listener("protocol: udp", "rate_limit: {sessions: 5, requests: 5}"),
             "9:31",
-            "listeners.web.rate_limit.requests: unknown key; known keys are sessions, per, burst, key, except"
+            "listeners.web.rate_limit.requests: unknown key; known keys are sessions, per, burst, key, except, name"
         ),
         ErrorCase(
             Sample.routes("- {respond: {status: 200}, client_limit: {connections: 5}}"),

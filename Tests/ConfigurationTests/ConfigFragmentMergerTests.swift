@@ -55,7 +55,7 @@ import Testing
             let path =
                 switch route.match.path {
                 case .exact(let path): "=\(path)"
-                case .prefix(let path): path
+                case .prefix(let path), .startsWith(let path): path
                 case .regex(let path): "~\(path)"
                 case nil: ""
                 }

@@ -88,7 +88,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("sticky: {}"),
             "8:13",
-            "pools.api.sticky: needs 'cookie', 'app_cookie' or 'table', such as {cookie: {ttl: 1h}}"
+            "pools.api.sticky: needs 'cookie', 'app_cookie', 'app_header' or 'table', such as {cookie: {ttl: 1h}}"
         ),
         ErrorCase(
             Sample.pool("sticky: {cookie: {}, app_cookie: {name: SID}}"),

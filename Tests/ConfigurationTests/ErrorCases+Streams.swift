@@ -43,7 +43,7 @@ extension ErrorMessageTests {
         ErrorCase(
             listener("routes:", "- match: {host: a.example}", "  pool: api"),
             "9:15",
-            "listeners.db.routes[0].match.host: unknown key; known keys are sni, alpn, tls, client"
+            "listeners.db.routes[0].match.host: unknown key; known keys are sni, alpn, tls, client, pools_down"
         ),
         ErrorCase(
             listener("routes:", "- match: {alpn: h 2}", "  pool: api"),

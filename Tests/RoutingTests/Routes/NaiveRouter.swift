@@ -74,6 +74,7 @@ enum NaiveRouter {
         case .prefix("/"): value.hasPrefix("/")
         case .prefix(let prefix):
             value == self.compared(prefix) || value.hasPrefix(self.compared(prefix) + "/")
+        case .startsWith(let start): value.hasPrefix(self.compared(start))
         case .regex(let pattern): self.matches(pattern: pattern, value)
         }
     }
@@ -142,8 +143,9 @@ struct RouteGenerator {
     }
 
     private mutating func pathPattern() -> Route.Path {
-        switch self.random.nextIntBelow(5) {
+        switch self.random.nextIntBelow(7) {
         case 0, 1: return .exact(self.path())
+        case 5, 6: return .startsWith(self.path())
         case 2, 3: return .prefix(normalizing: self.path())
         default: return .regex(self.random.element(Self.regexes))
         }

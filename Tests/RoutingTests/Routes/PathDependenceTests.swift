@@ -31,7 +31,7 @@ import Testing
         arguments: [
             Self.route { $0.authentication = Self.service },
             Self.route { $0.authentication = .basicAuth(.init(passwordHashesByUser: ["a": "b"])) },
-            Self.route { $0.rateLimits.first = Self.byPath },
+            Self.route { $0.rateLimits = [Self.byPath] },
             Self.route {
                 $0.clientLimit = ClientConcurrencyLimit(maxConnections: 1, clientKey: .template("${host}${path}"))
             },
@@ -51,12 +51,14 @@ import Testing
         arguments: [
             Self.route { $0.authentication = .open(hiding: ["x"]) },
             Self.route {
-                $0.rateLimits.first = RateLimit(
-                    requestsPerPeriod: 1,
-                    period: .seconds(1),
-                    burst: 1,
-                    bucketKey: .clientIP
-                )
+                $0.rateLimits = [
+                    RateLimit(
+                        requestsPerPeriod: 1,
+                        period: .seconds(1),
+                        burst: 1,
+                        bucketKey: .clientIP
+                    )
+                ]
             },
             Self.route { $0.clientLimit = ClientConcurrencyLimit(maxConnections: 1, clientKey: .template("${host}")) },
             Self.route { $0.requestHeaders.set = [.init(name: "x-path", value: "${path}")] },

@@ -49,7 +49,7 @@ package enum ConfigurationKeys {
 
         /// The value of a named entry here.
         var name: Self {
-            var location = self.key("name")
+            var location = self.key(self.form.hasSuffix(".error_pages") ? "404" : "name")
             location.form = self.form
             return location
         }

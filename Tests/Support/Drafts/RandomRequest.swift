@@ -45,6 +45,7 @@ package struct RandomRequest: Sendable {
         let match = route.match
         switch match.path {
         case .exact(let path): self.target = path
+        case .startsWith(let start): self.target = start + generator.element(["", "a", "../a", "/a"])
         case .prefix(let path):
             self.target = generator.chance(50) ? path : (path == "/" ? "" : path) + FuzzVocabulary.path(&generator)
         case .regex(let regex): self.target = RandomRegex.match(regex, &generator)
