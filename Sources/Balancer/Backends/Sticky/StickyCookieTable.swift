@@ -128,6 +128,13 @@ package final class StickyCookieTable: Sendable {
     /// Whether sessions are identified by the application's header instead of a cookie.
     package var usesHeader: Bool { if case .appHeader = self.kind { true } else { false } }
 
+    /// Whether a request or response head has the header that identifies sessions.
+    package func hasHeader(in head: UnsafeRawBufferPointer) -> Bool {
+        self.usesHeader
+            && self.name.withUnsafeBytes { name in HeaderLines(head).contains { ASCII.equals($0.name, lowercase: name) }
+            }
+    }
+
     // MARK: Requests
 
     /// Reads the session from a request's cookies or header.

@@ -159,6 +159,7 @@ final class CacheFill: ResponseObserver {
     {
         // Another stream of the client may have authenticated the connection since the lookup.
         if context.usesConnectionAuth { throw .connectionAuth }
+        if context.hasSessionHeader(head) { throw .setCookie }
         return try self.filter.storageRules.terms(
             status: status,
             head: head,
@@ -189,7 +190,7 @@ final class CacheFill: ResponseObserver {
         let cookies: [UInt8] = HeaderLines(update).filter { $0.isNamed("set-cookie") }.flatMap { update[$0.range] }
         response.head += cookies
         var supplied: SuppliedResponse = self.responder.respond(with: response, age: age, as: .revalidated, context)
-        supplied.keepsSession = !cookies.isEmpty
+        supplied.keepsSession = !cookies.isEmpty || context.hasSessionHeader(update)
         return supplied
     }
 

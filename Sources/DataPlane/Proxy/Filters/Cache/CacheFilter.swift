@@ -62,6 +62,7 @@ final class CacheFilter: HTTPFilter {
             key += "destination: \(address.address.text) \(address.port)\r\n".utf8
         }
         var traits: RequestRules.Traits = self.requestRules.read(head, appendingTo: &key)
+        if context.hasSessionHeader(head) { traits.hasCredentials = true }
         if traits.hasOverride { throw .overrideHeader }
         for variable in self.requestRules.keyedVariables {
             TemplateVariableResolver(request: request).withValue(of: variable) { value, _ in

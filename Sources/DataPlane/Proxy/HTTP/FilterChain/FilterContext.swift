@@ -110,6 +110,11 @@ struct FilterContext {
         self.exchange.extras?.usesConnectionBasedAuth == true || self.exchange.connection.pinnedConnections != nil
     }
 
+    /// Whether a request or response head has the pool's `sticky.app_header`, which acts like a cookie.
+    func hasSessionHeader(_ head: UnsafeRawBufferPointer) -> Bool {
+        self.exchange.pool?.backendList.stickyTable?.hasHeader(in: head) == true
+    }
+
     /// The head that the backend receives, from ``FilterState/onDispatch(_:)`` until the response starts.
     var upstreamHead: ByteBuffer? {
         get { self.exchange.requestHead }
