@@ -62,7 +62,7 @@ extension ErrorMessageTests {
             """
             listeners.web.proxy_protocol: unknown key; known keys are socket, address, protocol, routes, pool, limits, \
             timeouts, tls, http2, http3, upgrades, sessions, traces, accept_from, ban, rebalance, purge_from, \
-            accept_proxy, trusted_proxies, trusted_headers, \
+            accept_proxy, trusted_proxies, trusted_headers, client_ip_header, \
             via, max_connections, max_requests, rate_limit, client_limit, error_pages, intercept_errors, compression, \
             cache, rewrite_back, response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
             """

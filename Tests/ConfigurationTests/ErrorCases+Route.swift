@@ -140,7 +140,7 @@ extension ErrorMessageTests {
             "8:18",
             """
             listeners.web.routes[0].match.prefix: unknown key; known keys are host, path, path_prefix, \
-            path_regex, methods, headers, cookies, query, maps, body, client
+            path_starts_with, path_regex, methods, headers, cookies, query, maps, body, client, file_exists, pools_down
             """
         ),
         ErrorCase(

@@ -67,6 +67,10 @@ import Testing
         ("pool: app, jwt: {jwks_url: 'https://login.test/jwks.json'}", "jwt.jwks_url"),
         ("pool: app, openid: {issuer: 'https://login.test', client_id: a}", "openid"),
         ("pool: app, error_pages: {5xx: /srv/error.html}", "error_pages.5xx"),
+        ("pool: app, error_pages: {429: {body: a}}", "error_pages.429.body"),
+        ("pool: app, rate_limit: {requests: 1, name: a}", "rate_limit.name"),
+        ("pool: app, rate_limit: {requests: 9, max_delay: 1s}", "rate_limit.max_delay"),
+        ("pool: app, rate_limit: [{requests: 1}]", "rate_limit"),
     ])
     func aRouteCannotReferenceHostResources(keys: String, path: String) throws {
         let found = try diagnostics(route: keys)

@@ -95,6 +95,7 @@ import Testing
             (#"pool: own, request_headers: {set: {x-a: "${env:HOME}"}}"#, "", "APUS_SHARED_"),
             ("pool: own", #"maps: {m: {key: "${host}", exact: /etc/shadow}}"#, "below /etc/apus/shared"),
             ("files: /etc/apus/shared/..", "", "below /etc/apus/shared"),
+            ("match: {file_exists: /etc/shadow}, pool: own", "", "below /etc/apus/shared"),
             ("files: /etc", "", "below /etc/apus/shared"),
             ("files: /etc/apus/shared-not", "", "below /etc/apus/shared"),
             ("pool: own, error_pages: {404: /etc/apus/cluster.key}", "", "below /etc/apus/shared"),

@@ -88,6 +88,24 @@ struct DiscoveryTests {
         #expect(discovery.sourceStatuses.map(\.state) == [.unknown])
     }
 
+    @Test("a list that was never loaded differs from an empty one", .timeLimit(.minutes(3)))
+    func unloadedList() async throws {
+        let directory = try DiscoveryTestDirectory()
+        defer { directory.remove() }
+        let discovery = Discovery(
+            nameResolver: MockNameLookup(),
+            logger: Self.silent,
+            initialLookupTimeout: .seconds(60)
+        )
+        let configuration = try Self.configuration("[{file: \(directory.path)/list}], health_check: {path: /}")
+        #expect(await discovery.apply(configuration).pools[0].awaitsBackendList)
+        let (changes, continuation) = AsyncStream.makeStream(of: Pool.self)
+        let run = Task { await discovery.run { for pool in discovery.takeChangedPools() { continuation.yield(pool) } } }
+        defer { run.cancel() }
+        try directory.write("list", "[]\n")
+        #expect(await changes.first { !$0.awaitsBackendList }?.backends == [])
+    }
+
     @Test("detects an address change soon after a connection failure", .timeLimit(.minutes(3)))
     func moved() async throws {
         let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"]])

@@ -34,7 +34,8 @@ struct ExplainFileTests {
         arguments: [
             ("host: b", "host"), ("host: a, path: /x", "path"), ("methods: [PUT]", "method"),
             ("client: 10.0.0.0/8", "client"), ("headers: {x: {present: false}}, cookies: {y: z}", "cookie y"),
-            ("query: {q: z}", "parameter q"), ("body: {regex: z}", "body"),
+            ("query: {q: z}", "parameter q"), ("body: {regex: z}", "body"), ("path_starts_with: /a", "path"),
+            ("file_exists: /nonexistent", "/nonexistent does not exist"),
         ]
     )
     func reasons(match: String, condition: String) async throws {

@@ -26,6 +26,16 @@ struct TLSRouteTests {
         }
     }
 
+    @Test("TLS variables have values on a listener with one certificate")
+    func variables() async throws {
+        try await secured(["{request_headers: {set: {x-tls: '${tls:version} ${tls:sni}'}}, pool: main}"]) {
+            node,
+            backend in
+            #expect(try OpenSSLClient(node.port, name: "B.example", ["-tls1_2"]).get("/").status == 200)
+            #expect(backend.requests.last?.values("x-tls") == ["TLSv1.2 b.example"])
+        }
+    }
+
     @Test("an HTTPS redirect skips HTTPS clients, and other redirects keep the scheme and port")
     func redirects() async throws {
         let routes = [

@@ -125,6 +125,7 @@ package struct RandomConfigurationGenerator {
     /// One or two names for a mapping whose keys are names.
     private func names(at schemaPath: String, _ generator: inout FuzzInputGenerator) -> [String] {
         if schemaPath.hasSuffix(".maps"), !self.values.maps.isEmpty { return [generator.element(self.values.maps)] }
+        if schemaPath.hasSuffix(".error_pages") { return [generator.element(["404", "429", "5xx"])] }
         return Set([generator.element(FuzzVocabulary.keys), generator.element(FuzzVocabulary.names)]).sorted()
     }
 
@@ -135,9 +136,9 @@ package struct RandomConfigurationGenerator {
         let share = keys.count < 5 ? 60 : generator.chance(60) ? max(15, 400 / keys.count) : 40
         return .mapping(
             keys.filter {
-                generator.chance(
-                    ConfigurationKeys.schemas[YAMLDraft.path(schemaPath, $0)]?.listed.isEmpty == false ? 60 : share
-                )
+                // Lists are favored, except rate limits, which would reject most requests.
+                let isList = ConfigurationKeys.schemas[YAMLDraft.path(schemaPath, $0)]?.listed.isEmpty == false
+                return generator.chance(isList && $0 != "rate_limit" ? 60 : share)
             }
             .map { YAMLDraft.Entry(key: $0, value: self.randomNode(YAMLDraft.path(schemaPath, $0), &generator)) }
         )
