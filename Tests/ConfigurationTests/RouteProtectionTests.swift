@@ -11,6 +11,7 @@ import Testing
         pools:
           a: {backends: ['10.0.0.1:80'], health_check: {path: /}}
           b: {backends: ['10.0.0.2:80']}
+          vital: {backends: ['10.0.0.5:80'], health_check: {path: /}, critical: true}
           writer: {backends: ['10.0.0.3:80', '10.0.0.4:80'], health_check: {path: /}, single_active: true}
         listeners: {web: {address: '127.0.0.1:80', \(listener)}}
         \(rest)
@@ -95,6 +96,10 @@ import Testing
     func findsShadowedPrefixes(first: String, second: String, isShadowed: Bool) throws {
         let text = try warnings("routes: [{match: {\(first)}, pool: a}, {match: {\(second)}, pool: b}]")
         #expect(text.contains("never matches") == isShadowed)
+    }
+
+    @Test func warnsIfTheFallbackNodeWouldBeUnready() throws {
+        #expect(try warnings("routes: {match: {pools_down: vital}, pool: b}").contains("unready"))
     }
 
     @Test func warnsAboutLoggedCookies() throws {

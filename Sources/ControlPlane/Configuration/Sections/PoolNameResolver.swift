@@ -81,6 +81,10 @@ struct PoolNameResolver {
                 field.reportError(
                     "\(field.value.displayText) has no 'health_check' to find out when it is down or back up; add one"
                 )
+            } else if pools[index].isRequiredForReadiness {
+                field.reportWarning(
+                    "\(field.value.displayText) is 'critical', so the node is unready whenever this route matches; remove 'critical'"
+                )
             }
             return pools[index].name
         }
