@@ -38,8 +38,8 @@ struct Imported {
             separator: "\n"
         )
     }
-    /// The diagnostics, without those that depend on the deployment.
-    var diagnostics: [ImportDiagnostic] { outcome.diagnostics.filter { $0.severity != .mayBreak } }
+    /// The diagnostics, without the general ones and those that depend on the deployment.
+    var diagnostics: [ImportDiagnostic] { outcome.diagnostics.filter { ![.mayBreak, .general].contains($0.severity) } }
 
     /// The remarks on directives that were not imported exactly.
     var remarks: [String] {

@@ -13,6 +13,8 @@ package struct FilePosition: Hashable, Sendable, CustomStringConvertible {
 package struct ImportDiagnostic: Hashable, Sendable {
     /// The severity, most severe first.
     package enum Severity: Int, Sendable, Comparable {
+        /// Apus may admit a request that the directive denied or limited, or reveal a header that it removed.
+        case unprotected
         /// The directive restricted access or selected a writer, so its routes or pool are now closed.
         case denied
         /// The directive is unsupported, so requests that depend on it get a 501 response.
@@ -27,6 +29,8 @@ package struct ImportDiagnostic: Hashable, Sendable {
         case notImported
         /// The directive is imported, but behaves differently.
         case changed
+        /// A difference between the programs that belongs to no single directive.
+        case general
         /// The directive needs no translation, because its behavior is built into Apus or does not apply.
         case unneeded
 
@@ -43,7 +47,7 @@ package struct ImportDiagnostic: Hashable, Sendable {
     /// A message that tells the user how to fix the problem, or how Apus behaves differently.
     package var advice: String
 
-    /// Whether a route or pool is closed, cannot serve or lacks a file, as opposed to a difference in tuning.
+    /// Whether a protection is lost, or a route or pool is closed, cannot serve or lacks a file.
     package var needsAction: Bool { severity <= .fileMissing }
 
     /// The advice for an unknown directive whose name does not suggest access control.
@@ -60,6 +64,24 @@ package struct ImportDiagnostic: Hashable, Sendable {
 final class ImportDiagnosticCollector {
     private(set) var recordedDiagnostics: [ImportDiagnostic] = []
     private var seenDiagnostics: Set<ImportDiagnostic> = []
+    /// The position that diagnostics cite if they have no directive.
+    let start: FilePosition
+
+    init(firstFile: String) { start = FilePosition(file: firstFile, line: 1) }
+
+    /// The comments for the top of the generated file: lost protections, then general differences.
+    var leadingComments: [String] {
+        recordAndMakeYAMLComments(for: recordedDiagnostics.filter { $0.severity == .unprotected })
+            + recordedDiagnostics.filter { $0.severity == .general }.map(\.advice)
+    }
+
+    func addGeneral(_ difference: String) { add(.general, "", at: start, difference) }
+
+    @discardableResult
+    func add(_ severity: ImportDiagnostic.Severity, _ source: ImportedRoute.SourceDirective, _ advice: String) -> String
+    {
+        add(severity, source.directive, at: source.position, advice)
+    }
 
     /// Records a diagnostic, and returns the YAML comment that replaces the directive in the generated file.
     @discardableResult
@@ -97,7 +119,10 @@ final class ImportDiagnosticCollector {
         }
         return ImportDiagnosticGroup.groups(of: diagnostics.filter { $0.severity != .unneeded }).map { group in
             let file = group.firstDiagnostic.position.file.split(separator: "/").last ?? ""
-            let word = [.denied: "denied; ", .returns501: "returns 501; "][group.firstDiagnostic.severity] ?? ""
+            let word =
+                [.unprotected: "PROTECTION LOST; ", .denied: "denied; ", .returns501: "returns 501; "][
+                    group.firstDiagnostic.severity
+                ] ?? ""
             return
                 "\(file):\(group.firstDiagnostic.position.line): \(group.commaSeparatedDirectives): \(word)\(group.firstDiagnostic.advice)"
         }
@@ -144,13 +169,14 @@ struct ImportDiagnosticGroup {
 extension [ImportDiagnostic] {
     /// The report for standard error: problems first, then directives that need no action.
     package var reportLines: [String] {
-        let groups: [ImportDiagnosticGroup] = ImportDiagnosticGroup.groups(of: filter { $0.severity != .unneeded })
+        let groups: [ImportDiagnosticGroup] = ImportDiagnosticGroup.groups(of: filter { $0.severity < .general })
         var reported: [String] = groups.map { group in
             "\(group.firstDiagnostic.position): \(group.firstDiagnostic.severity.text): \(group.commaSeparatedDirectives): \(group.firstDiagnostic.advice)"
         }
         if let first = groups.firstIndex(where: { !$0.firstDiagnostic.needsAction }), first > 0 {
             reported.insert("other differences, which close no route or pool:", at: first)
         }
+        reported += filter { $0.severity == .general }.map { "\($0.severity.text): \($0.advice)" }
         let unneeded = filter { $0.severity == .unneeded }
         var seen: Set<String> = []
         let files: [String] = unneeded.map(\.position.file).filter { seen.insert($0).inserted }
@@ -185,6 +211,7 @@ extension ImportDiagnostic {
 extension ImportDiagnostic.Severity {
     fileprivate var text: String {
         switch self {
+        case .unprotected: "protection lost"
         case .denied: "now denied"
         case .returns501: "now returns 501"
         case .broken: "no longer served"
@@ -192,6 +219,7 @@ extension ImportDiagnostic.Severity {
         case .mayBreak: "may break"
         case .notImported: "not imported"
         case .changed: "different"
+        case .general: "in general"
         case .unneeded: "not needed"
         }
     }

@@ -25,7 +25,7 @@ struct ImportCommand: ParsableCommand {
 
     @Flag(
         name: .customLong("strict"),
-        help: "Exit with 1 if a route or pool can no longer serve, or a file is missing."
+        help: "Exit with 1 if a protection is lost, a route or pool can no longer serve, or a file is missing."
     )
     var isStrict: Bool = false
 

@@ -43,9 +43,7 @@ extension EnvoyImporter {
             readNetworkFilters(of: chain, among: chains, into: &listener, steps: &steps, comments: &comments)
         }
         if Self.expectsProxyHeader(document, chains) {
-            let privateNetworks: Setting = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
-            listener.settings["accept_proxy"] = privateNetworks
-            comments.append("accept_proxy: list the proxies that may send a PROXY header; Envoy accepted any.")
+            listener.settings["accept_proxy"] = ImportedConfig.privateNetworks
         }
         if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
         listener.comments = comments

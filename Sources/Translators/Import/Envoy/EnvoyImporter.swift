@@ -45,13 +45,13 @@ final class EnvoyImporter {
             }
         }
         importedConfig.add(maps: generatedMaps.mapsByName)
-        importedConfig.addMatchDifferenceComments(sourceProxyName: "Envoy")
+        importedConfig.reportMatchDifferences(diagnostics, sourceProxyName: "Envoy")
         if importedConfig.listeners.contains(where: { $0.kind == .http }) {
-            importedConfig.comments += [
+            [
                 "No x-envoy-* headers are sent to backends or clients.",
                 "A POST that reached a backend is retried only with retries.non_idempotent.",
                 "timeouts.response ends when the response starts; Envoy's timeout covered the whole response.",
-            ]
+            ].forEach(diagnostics.addGeneral)
         }
         for index in importedConfig.pools.indices {
             let algorithm = importedConfig.pools[index].settings["algorithm"]?.text

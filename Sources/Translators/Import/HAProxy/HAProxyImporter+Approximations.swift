@@ -16,7 +16,7 @@ extension HAProxyImporter {
 
     /// Reports a diagnostic for each HAProxy line that behaves differently in Apus.
     ///
-    /// Differences that affect only unusual requests are listed in a comment in the generated file instead.
+    /// Differences that affect only unusual requests are reported as one general difference.
     func reportApproximations(in sections: [HAProxySection]) {
         for section in sections {
             for line in section.lines {
@@ -46,7 +46,7 @@ extension HAProxyImporter {
         where lines.contains(where: { line in markers.contains { line.text.contains($0) } }) {
             all.append(difference)
         }
-        if !all.isEmpty { importedConfig.comments.append("Differences from HAProxy: \(all.joined(separator: "; ")).") }
+        if !all.isEmpty { diagnostics.addGeneral("Differences from HAProxy: \(all.joined(separator: "; ")).") }
     }
 }
 

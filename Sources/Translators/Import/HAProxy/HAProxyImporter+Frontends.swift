@@ -321,7 +321,6 @@ extension HAProxyImporter {
             listener.settings["accept_proxy"] = .list(condition.patterns.map { .text($0.text) })
         } else if bind.valuelessOptions.contains("accept-proxy") || header != nil {
             listener.settings["accept_proxy"] = ImportedConfig.privateNetworks
-            listener.comments.append("accept_proxy: list the proxies that may send a PROXY header.")
         }
         guard bind.usesTLS else { return }
         let listed: [String] = bind.options["crt-list", default: []].flatMap { readLines(of: $0) ?? [] }

@@ -93,10 +93,10 @@ final class HAProxyImporter {
         }
         for section in sections where section.kind == "cache" { reportCacheLines(of: section) }
         readGlobalSettings(sections)
-        importedConfig.addMatchDifferenceComments(sourceProxyName: "HAProxy")
+        importedConfig.reportMatchDifferences(diagnostics, sourceProxyName: "HAProxy")
         let headerFetch = #/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#
         if sections.flatMap(\.lines).contains(where: { $0.text.contains("hdr") && $0.text.contains(headerFetch) }) {
-            importedConfig.comments.append(
+            diagnostics.addGeneral(
                 "Apus reads a custom header as one value; HAProxy's hdr() splits it into comma-separated elements."
             )
         }

@@ -1,8 +1,8 @@
 import ApusConfiguration
 
 extension ImportedConfig {
-    /// Adds comments on how Apus treats headers and paths differently, where that affects the imported routes.
-    mutating func addBehaviorDifferenceComments() {
+    /// Reports how Apus treats headers and paths differently, where that affects the imported routes.
+    func reportBehaviorDifferences(_ diagnostics: ImportDiagnosticCollector) {
         let listeners = self.listeners.filter { $0.kind == .http }
         let routes = listeners.flatMap(\.routes)
         let all = listeners.map(\.settings) + routes.map(\.settings)
@@ -69,34 +69,40 @@ extension ImportedConfig {
                     + "Cache-Control: private."
             ),
         ]
-        comments += differences.filter(\.0).map(\.1)
+        differences.filter(\.0).map(\.1).forEach(diagnostics.addGeneral)
     }
 
-    /// Adds comments on how connection reuse, timeouts and client limits differ, where the imported settings use them.
-    mutating func addLimitDifferenceComments() {
+    /// Reports how connection reuse, timeouts and client limits differ, where the imported settings use them.
+    func reportLimitDifferences(_ diagnostics: ImportDiagnosticCollector) {
         let routes: [Settings] = listeners.flatMap(\.routes).map(\.settings)
         let all: [Settings] = routes + listeners.map(\.settings) + pools.map(\.settings)
         if all.contains(where: { $0["timeouts"]?.allStrings.contains(UnitConverter.maxTimeoutText) == true }) {
-            comments.append("A timeout cannot be disabled in Apus; the longest one is \(UnitConverter.maxTimeoutText).")
+            diagnostics.addGeneral(
+                "A timeout cannot be disabled in Apus; the longest one is \(UnitConverter.maxTimeoutText)."
+            )
         }
         if listeners.contains(where: { $0.kind == .http && $0.routes.contains(where: \.isProxied) }) {
-            comments.append("Backend connections are reused and shared among clients, unless a pool has keepalive: 0.")
+            diagnostics.addGeneral(
+                "Backend connections are reused and shared among clients, unless a pool has keepalive: 0."
+            )
         }
         if pools.contains(where: { $0.settings["response_buffering"] != nil }) {
-            comments.append(
+            diagnostics.addGeneral(
                 "response_buffering holds up to 16 MiB of a response, in memory; with more, a slow client keeps its backend busy."
             )
-            comments.append("It delays no data, and also covers a pool's locations with proxy_buffering off.")
+            diagnostics.addGeneral(
+                "response_buffering delays no data, and also covers a pool's locations with proxy_buffering off."
+            )
         }
         if routes.count(where: { $0["rate_limit"] != nil || $0["client_limit"] != nil }) > 1 {
-            comments.append(
+            diagnostics.addGeneral(
                 "Each route counts its rate_limit and client_limit separately, even if the source shared a counter."
             )
         }
     }
 
-    /// Adds comments on how matching differs from a proxy that compares full `Host` headers and plain string prefixes.
-    mutating func addMatchDifferenceComments(sourceProxyName: String) {
+    /// Reports how matching differs from a proxy that compares full `Host` headers and plain string prefixes.
+    func reportMatchDifferences(_ diagnostics: ImportDiagnosticCollector, sourceProxyName: String) {
         let listeners = self.listeners.filter { $0.kind == .http }
         let prefixes = listeners.flatMap(\.routes).compactMap { route -> String? in
             switch route.match.path {
@@ -110,12 +116,12 @@ extension ImportedConfig {
             }
         }
         if let path = prefixes.first {
-            comments.append(
+            diagnostics.addGeneral(
                 "A path_prefix matches whole segments: \(path) matches \(path) and \(path)/x, but not \(path)x."
             )
         }
         if listeners.contains(where: { $0.routes.contains { !$0.match.hosts.isEmpty } }) {
-            comments.append(
+            diagnostics.addGeneral(
                 "A host matches with any port; \(sourceProxyName) treats a Host header with a port as a different host."
             )
         }

@@ -8,9 +8,7 @@ extension ImportedConfig {
     static let privateNetworks: Setting = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
 
     /// Sets `trusted_proxies` if routes or backends depend on forwarded headers.
-    ///
-    /// `sourceProxyName`: The source product's name, for the generated comment.
-    mutating func trustDownstreamProxies(_ diagnostics: ImportDiagnosticCollector, sourceProxyName: String) {
+    mutating func trustDownstreamProxies(_ diagnostics: ImportDiagnosticCollector) {
         for index in listeners.indices where listeners[index].kind == .http {
             let listener = listeners[index]
             let isConfigured = ["trusted_proxies", "accept_proxy"].contains { listener.settings[$0] != nil }
@@ -18,7 +16,7 @@ extension ImportedConfig {
                 continue
             }
             // Do not set `trusted_proxies` if a route matches on the client IP, because a spoofed X-Forwarded-For could bypass that route.
-            guard !listener.routes.contains(where: { $0.match.clientAddressCondition != nil }) else {
+            guard !listener.routes.contains(where: testsClientIP) else {
                 for route in listener.routes.indices {
                     if usesForwardedHeaders(listener.routes[route]) {
                         listeners[index].routes[route].reportUntrustedForwardedHeaders(to: diagnostics)
@@ -28,16 +26,25 @@ extension ImportedConfig {
                 continue
             }
             listeners[index].settings["trusted_proxies"] = Self.privateNetworks
-            let comment = "trusted_proxies: list your downstream proxies here; \(sourceProxyName) trusted any client."
-            listeners[index].comments.append(comment)
+            let all: [Settings] = [listener.settings] + listener.routes.map(\.settings)
+            if all.contains(where: {
+                $0["client_limit"] != nil || $0["rate_limit"]?.elements.contains { $0.settings["key"] != nil } == true
+            }) {
+                let advice: String =
+                    "clients in private networks can evade limits with X-Forwarded-For: narrow trusted_proxies to your proxies"
+                diagnostics.add(.unprotected, "listener \(listener.name)", at: diagnostics.start, advice)
+            }
         }
     }
 
     /// Reports the listeners that trust no downstream proxy, or guessed ones, where the source proxy trusted any client.
-    func reportProxyTrust(_ diagnostics: ImportDiagnosticCollector, at position: FilePosition) {
-        func report(_ advice: String, where applies: (Listener) -> Bool) {
-            let names: String = listeners.filter(applies).map(\.name).joined(separator: ", ")
+    mutating func reportProxyTrust(_ diagnostics: ImportDiagnosticCollector, at position: FilePosition) {
+        @discardableResult
+        func report(_ advice: String, where applies: (Listener) -> Bool) -> [Int] {
+            let indices: [Int] = listeners.indices.filter { applies(listeners[$0]) }
+            let names: String = indices.map { listeners[$0].name }.joined(separator: ", ")
             if !names.isEmpty { diagnostics.add(.mayBreak, "listener \(names)", at: position, advice) }
+            return indices
         }
         report(
             "if a CDN or another proxy is in front, list it in trusted_proxies, or backends lose its X-Forwarded-* headers"
@@ -45,10 +52,24 @@ extension ImportedConfig {
             $0.kind == .http && $0.routes.contains(where: \.isProxied) && $0.settings["trusted_proxies"] == nil
         }
         for key in ["trusted_proxies", "accept_proxy"] {
-            report("\(key) lists the private networks: replace them with your proxies' addresses") {
+            let advice: String = "\(key) lists the private networks: replace them with your proxies' addresses"
+            let guessed: [Int] = report(advice) {
                 $0.settings[key]?.elements.starts(with: Self.privateNetworks.elements.prefix(3)) == true
             }
+            for index in guessed { listeners[index].comments.append(advice) }
         }
+    }
+
+    private func testsClientIP(_ route: ImportedRoute) -> Bool {
+        func readsClientIP(_ map: String, visited: [String] = []) -> Bool {
+            let key: String = settings[["maps", map, "key"]]?.text ?? ""
+            return key.contains("client_ip")
+                || Self.referencedMapNames(in: [key]).contains {
+                    !visited.contains($0) && readsClientIP($0, visited: visited + [map])
+                }
+        }
+        return route.match.clientAddressCondition != nil
+            || route.match.valueConditions.contains { $0.sectionKey == "maps" && readsClientIP($0.name) }
     }
 
     /// Whether the route matches on X-Forwarded-* headers or passes their values to backends.

@@ -51,7 +51,11 @@ extension NginxImporter {
         }
         if Set(failureOptions).count > 1 {
             pool.comments.append(
-                "The servers differ in max_fails or fail_timeout, but passive_health applies to all of them."
+                diagnostics.add(
+                    .changed,
+                    upstream.origin,
+                    "the servers differ in max_fails or fail_timeout, but passive_health applies to all of them"
+                )
             )
         }
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }

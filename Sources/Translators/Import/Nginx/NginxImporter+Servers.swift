@@ -95,7 +95,7 @@ extension NginxImporter {
         if let port = listen.port, ![80, 443].contains(port),
             directives.contains(where: { $0.arguments == ["Host", "$host"] })
         {
-            listener.comments.append("Apus forwards the Host header with its port; nginx's $host omits it.")
+            diagnostics.addGeneral("Apus forwards the Host header with its port; nginx's $host omits it.")
         }
         let others = entries.enumerated().filter { $0.offset != main }.map(\.element)
         let ordered = others.enumerated().sorted { one, other in
@@ -187,18 +187,12 @@ extension NginxImporter {
         }
         let headerName = scope.realIPHeader
         if usesProxyProtocol {
-            let own: [Setting] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
-            listener.settings["accept_proxy"] = .list(networks.isEmpty ? own : networks)
-            if networks.isEmpty {
-                listener.comments.append(
-                    "accept_proxy: list the proxies that may send a PROXY header; nginx accepted any."
-                )
-            }
+            listener.settings["accept_proxy"] = networks.isEmpty ? ImportedConfig.privateNetworks : .list(networks)
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
             if headerName == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
             if headerName == "x-real-ip" || !scope.isOn("real_ip_recursive") {
-                listener.comments.append(
+                diagnostics.addGeneral(
                     "trusted_proxies: unlike nginx, Apus skips all of these in X-Forwarded-For, which it also reads if X-Real-IP is missing."
                 )
             }

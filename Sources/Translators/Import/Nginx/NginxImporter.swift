@@ -66,7 +66,7 @@ final class NginxImporter {
                 DirectiveValueConverter.http3Advice
             )
         }
-        addNginxDifferencesComment(httpBlock: http)
+        reportGeneralDifferences(httpBlock: http)
         for mail in main where mail.name == "mail" {
             importedConfig.comments.append(
                 diagnostics.add(
@@ -126,8 +126,8 @@ final class NginxImporter {
         }
     }
 
-    /// Adds a comment that lists the general differences from nginx.
-    private func addNginxDifferencesComment(httpBlock: [NginxDirective]) {
+    /// Reports the general differences from nginx.
+    private func reportGeneralDifferences(httpBlock: [NginxDirective]) {
         let routes = importedConfig.listeners.filter { $0.kind == .http }.flatMap(\.routes)
         var all: [String] = []
         if !routes.isEmpty { all.append("unless set, clients time out after 10s (headers), 30s (body) and 60s (idle)") }
@@ -192,7 +192,7 @@ final class NginxImporter {
             all.append("the error page \(page.pathPattern) is routed like any other path when requested directly")
         }
         all += behaviorDifferences(in: httpBlock.flatMap { [$0] + $0.descendants })
-        if !all.isEmpty { importedConfig.comments.append("Differences from nginx: \(all.joined(separator: "; ")).") }
+        if !all.isEmpty { diagnostics.addGeneral("Differences from nginx: \(all.joined(separator: "; ")).") }
     }
 
     /// Describes how Apus differs from nginx for the directives and variables that the configuration uses.
