@@ -32,7 +32,9 @@ extension ImportDiagnosticCollector {
             }
             if isCovered { continue }
             let prefix: String = input.arguments.map { $0.joined(separator: " ") + " of " } ?? ""
-            add(.notImported, prefix + input.source.directive, at: input.source.position, advice)
+            let severity: ImportDiagnostic.Severity =
+                input.arguments == nil ? AccessControlNames.severity(ofIgnoring: name) : .notImported
+            add(severity, prefix + input.source.directive, at: input.source.position, advice)
         }
     }
 }

@@ -105,7 +105,7 @@ extension EnvoyImporter {
                 let text = filter["name"]?.text ?? "filter"
                 comments.append(
                     diagnostics.add(
-                        .notImported,
+                        AccessControlNames.severity(ofIgnoring: text),
                         text,
                         at: filePosition(ofLine: filter.line),
                         ImportDiagnostic.unknownAdvice
@@ -355,6 +355,8 @@ extension EnvoyImporter {
         case .byArguments, .changed, .returns501, .broken: return []
         case .denied(let advice):
             return denyAllSteps(replacing: filter, advice: advice)
+        case .unprotected(let advice):
+            diagnostics.add(.unprotected, text, at: filePosition(ofLine: filter.line), advice)
         case .notImported(let advice):
             listener.comments.append(diagnostics.add(.notImported, text, at: filePosition(ofLine: filter.line), advice))
         case nil:

@@ -23,7 +23,9 @@ extension HAProxyImporter {
                 if let advice = line.adviceIfUnread(in: section) {
                     diagnostics.add(.notImported, line.text, at: line.position, advice)
                 }
-                if let advice = line.behaviorDifference(in: section) ?? line.caveat(among: sections)
+                if let advice = line.lostProtection(in: section) {
+                    diagnostics.add(.unprotected, line.origin, advice)
+                } else if let advice = line.behaviorDifference(in: section) ?? line.caveat(among: sections)
                     ?? line.fetchCaveat(in: section)
                 {
                     diagnostics.add(.changed, line.text, at: line.position, advice)
@@ -130,9 +132,16 @@ extension HAProxyLine {
         }
     }
 
-    /// Describes how a sample fetch in this line differs from its translation.
-    fileprivate func fetchCaveat(in section: HAProxySection) -> String? {
-        let text: String = text
+    /// Describes how the condition of a protective rule may miss requests that it matched in HAProxy.
+    fileprivate func lostProtection(in section: HAProxySection) -> String? {
+        guard words.contains("if") || words.contains("unless"), isProtection else { return nil }
+        // A test of request data never matches in a response rule, so its negation always does.
+        let isNegated: Bool = words.contains { $0 == "unless" || $0.hasPrefix("!") }
+        return Self.fetchDifference(in: textWithACLDefinitions(of: section))
+            ?? (keyword.hasSuffix("response del-header") && isNegated ? behaviorDifference(in: section) : nil)
+    }
+
+    private static func fetchDifference(in text: String) -> String? {
         if text.contains("ssl_c_s_dn"), !text.contains("ssl_c_s_dn(") {
             return "Apus writes a subject as CN=a,O=b, not as /O=b/CN=a"
         }
@@ -140,7 +149,12 @@ extension HAProxyLine {
         if text.contains("hdr("), text.contains(#/hdr\([\w-]+,-?\d/#), !text.contains("set-src") {
             return "Apus reads the whole header, not one occurrence"
         }
-        if text.contains("ssl_ver ") { return "Apus tests only whether the client uses TLS, not the version" }
+        return text.contains("ssl_ver ") ? "Apus tests only whether the client uses TLS, not the version" : nil
+    }
+
+    /// Describes how a sample fetch in this line differs from its translation.
+    fileprivate func fetchCaveat(in section: HAProxySection) -> String? {
+        if let difference = Self.fetchDifference(in: text) { return difference }
         return words[0] == "http-request" && deniesClients && textWithACLDefinitions(of: section).contains("ssl_fc_sni")
             ? "Apus tests the Host header instead of the SNI name" : nil
     }

@@ -32,7 +32,7 @@ extension HAProxyImporter {
         for rule in rules {
             if let part = changes.first(where: { rule.reads($0, in: section) }) {
                 let advice = "in Apus, the rule sees the original \(part.name), not the one an earlier rule changed"
-                diagnostics.add(.changed, rule.text, at: rule.position, advice)
+                diagnostics.add(rule.isProtection ? .unprotected : .changed, rule.origin, advice)
             }
             if let part = rule.modifiedRequestAttribute, !changes.contains(part) { changes.append(part) }
         }
@@ -55,6 +55,13 @@ private enum HAProxyRequestAttribute: Equatable {
 }
 
 extension HAProxyLine {
+    /// Whether the rule decides which requests are denied, or removes a header.
+    var isProtection: Bool {
+        if keyword == "http-request return" { return word(after: "status")?.hasPrefix("4") == true }
+        return deniesClients && !keyword.hasSuffix("redirect") || keyword == "http-request allow"
+            || keyword.hasSuffix("del-header")
+    }
+
     fileprivate var isRequestRule: Bool { ["http-request", "redirect"].contains(words.first) }
 
     fileprivate var modifiedRequestAttribute: HAProxyRequestAttribute? {

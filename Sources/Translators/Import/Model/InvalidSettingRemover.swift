@@ -39,7 +39,7 @@ struct InvalidSettingRemover {
 
     private func reportAndMakeComment(for error: ConfigurationError, breaks: Bool = false) -> String {
         diagnostics.add(
-            breaks ? .broken : .notImported,
+            breaks ? .broken : error.severityOfRemoval,
             error.keyPath,
             at: FilePosition(file: firstInputFile, line: 1),
             error.message
@@ -109,7 +109,7 @@ struct InvalidSettingRemover {
         let comment =
             route.origin.map {
                 diagnostics.add(
-                    breaks ? .broken : .notImported,
+                    breaks ? .broken : error.severityOfRemoval,
                     $0.directive,
                     at: $0.position,
                     "\(key): \(error.message)"
@@ -279,5 +279,15 @@ extension GeneratedRouteMatch {
         case "headers", "cookies", "query", "maps": valueConditions.removeAll { $0.sectionKey == String(keys[1]) }
         default: self = Self()
         }
+    }
+}
+
+extension ConfigurationError {
+    /// The severity of removing the invalid setting from a listener or route that keeps serving.
+    fileprivate var severityOfRemoval: ImportDiagnostic.Severity {
+        let protections: [String] = [
+            ".rate_limit", ".client_limit", ".client_ip_header", ".accept_from", ".body_size", "headers.remove",
+        ]
+        return protections.contains(where: keyPath.contains) ? .unprotected : .notImported
     }
 }

@@ -32,6 +32,15 @@ extension NginxDirective {
             && descendants.contains(where: \.returnsClientError)
     }
 
+    /// Whether the block denies or limits requests, or hides headers.
+    var hasProtection: Bool {
+        let names: Set<String> = [
+            "deny", "internal", "auth_basic", "auth_request", "auth_jwt", "limit_req", "limit_conn",
+            "proxy_hide_header",
+        ]
+        return descendants.contains { $0.returnsClientError || names.contains($0.name) && $0.firstArgument != "off" }
+    }
+
     var returnsClientError: Bool { name == "return" && firstArgument.hasPrefix("4") }
 
     /// Whether an `if` tests the path, which an internal redirect changes.

@@ -151,10 +151,19 @@ extension NginxImporter {
         for condition in skipped where !fixedPages.isEmpty {
             reportBehaviorDifference(
                 condition,
-                "Apus serves index and fallback pages without applying this test to them"
+                "Apus serves index and fallback pages without applying this test to them",
+                losesProtection: condition.hasProtection
             )
         }
         for page in fixedPages {
+            for name in ["limit_req", "limit_conn"] where scope.peek(name).isEmpty {
+                guard let limit = scope.scope(for: page).peek(name).first else { continue }
+                diagnostics.add(
+                    .unprotected,
+                    limit.origin,
+                    "\(page) is not limited as an index or fallback page: add the limit to the routes that serve it"
+                )
+            }
             guard let candidate = scope.location(for: page), candidate.directive != location?.directive,
                 candidate.directive.block?.contains(where: \.isRedirect) ?? false
             else { continue }

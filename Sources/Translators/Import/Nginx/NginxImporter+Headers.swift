@@ -58,6 +58,10 @@ extension NginxImporter {
                 setRequestHeader(header, certain, to: &settings, in: scope)
             }
         }
+        for name in scope.headersCleared(by: "more_clear_input_headers")
+        where !headers.contains(where: { $0.firstArgument.lowercased() == name.lowercased() }) {
+            settings.append([.text(name)], to: ["request_headers", "remove"])
+        }
         if let host, !host.contains("${env:") { settings["rewrite.host"] = .text(host) }
         Self.removeHeaderNameVariants(in: &settings, allowsUnderscores: scope.isOn("underscores_in_headers"))
     }
@@ -183,6 +187,9 @@ extension NginxImporter {
         if let expires = scope.lastDirective("expires"), isSuccess != false {
             readExpires(expires, in: scope, status: status, into: &settings, successOnlySettings: &onSuccess)
         }
+        for name in scope.headersCleared(by: "more_clear_headers") {
+            settings.append([.text(name)], to: ["response_headers", "remove"])
+        }
         guard status == nil else { return settings }
         var rules = settings["response_rules"]?.elements ?? []
         if !onSuccess.isEmpty {
@@ -190,10 +197,14 @@ extension NginxImporter {
             rules.append(["match": ["status": statuses], "headers": .mapping(onSuccess)])
         }
         if let charset = charsetRule(in: scope) { rules.append(charset) }
-        if servesStaticFiles {
-            settings["response_rules"] = rules.isEmpty ? nil : .list(rules)
-            return settings
-        }
+        settings["response_rules"] = rules.isEmpty ? nil : .list(rules)
+        return servesStaticFiles ? settings : hidingBackendHeaders(in: settings, onSuccess: onSuccess, scope: scope)
+    }
+
+    /// Adds the removal of the headers that nginx hides by default or through `proxy_hide_header`.
+    private func hidingBackendHeaders(in settings: Settings, onSuccess: Settings, scope: NginxScope) -> Settings {
+        var settings: Settings = settings
+        var rules: [Setting] = settings["response_rules"]?.elements ?? []
         if importedConfig.hasInternalRedirects {
             rules.append([
                 "match": ["headers": ["x-accel-redirect": ["present": "true"]]], "status": "501",
@@ -201,7 +212,9 @@ extension NginxImporter {
             ])
         }
         // Remove hidden headers first, so that headers added under the same name survive.
-        let passed = scope.allDirectives("proxy_pass_header").map { $0.firstArgument.lowercased() }
+        let passed =
+            scope.allDirectives("proxy_pass_header").map { $0.firstArgument.lowercased() }
+            + (importedConfig.hasInternalRedirects ? ["x-accel-redirect"] : [])
         let added =
             (settings["response_headers.add"] ?? .list([])).settings.entries
             + (onSuccess["add"]?.settings.entries ?? [])
@@ -223,7 +236,7 @@ extension NginxImporter {
     }
 
     /// Backend response headers that nginx hides by default.
-    private static let defaultHiddenHeaders = ["server", "x-accel-buffering", "x-accel-expires"]
+    private static let defaultHiddenHeaders = ["server", "x-accel-buffering", "x-accel-expires", "x-accel-redirect"]
 
     private func readExpires(
         _ expires: NginxDirective,
@@ -286,5 +299,14 @@ extension NginxImporter {
         if types.contains("application/javascript") { types.append("text/javascript") }
         let expression = "(" + types.map(StringMatchPattern.escaped).joined(separator: "|") + ")"
         return ["replace": ["content-type": ["regex": .text(expression), "with": .text("${1}; charset=\(charset)")]]]
+    }
+}
+
+extension NginxScope {
+    /// The plain header names of a headers-more directive, which accumulates over the enclosing blocks.
+    fileprivate func headersCleared(by name: String) -> [String] {
+        guard !allDirectives(name).isEmpty else { return [] }
+        return definitions(name).filter { !$0.arguments.contains { $0.hasPrefix("-") } }.flatMap(\.arguments)
+            .filter { !$0.contains("*") }.map { String($0.prefix { $0 != ":" }) }
     }
 }

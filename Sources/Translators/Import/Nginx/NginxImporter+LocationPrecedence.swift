@@ -17,7 +17,8 @@ extension NginxImporter {
                 reportBehaviorDifference(
                     prefix.directive,
                     "in Apus, this prefix bypasses regex locations such as '\(regex.pathPattern)' and their access rules; "
-                        + "copy those locations into this one and import again"
+                        + "copy those locations into this one and import again",
+                    losesProtection: overlapping.contains(where: \.directive.hasProtection)
                 )
             }
         }
@@ -33,7 +34,8 @@ extension NginxImporter {
                 reportBehaviorDifference(
                     nested.directive,
                     "in Apus, paths that also match an outer regex such as '\(regex.pathPattern)' bypass this location and its "
-                        + "access rules; move this location's routes above those of the outer regexes"
+                        + "access rules; move this location's routes above those of the outer regexes",
+                    losesProtection: parent.directive.hasProtection
                 )
             }
         }

@@ -163,7 +163,8 @@ extension NginxImporter {
         guard let skipped else { return }
         reportBehaviorDifference(
             search.directive,
-            "\(skipped.name) in line \(skipped.position.line) is not applied to the rewritten path"
+            "\(skipped.name) in line \(skipped.position.line) is not applied to the rewritten path",
+            losesProtection: directives.contains { $0.testsCurrentPath && $0.hasProtection }
         )
     }
 

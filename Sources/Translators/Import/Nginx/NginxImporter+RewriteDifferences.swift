@@ -41,7 +41,8 @@ extension NginxImporter {
         if let reader = readers.first(where: usesRewrittenVariable) {
             reportBehaviorDifference(
                 rewrite,
-                "in Apus, \(reader.name) in line \(reader.position.line) sees the original path and query"
+                "in Apus, \(reader.name) in line \(reader.position.line) sees the original path and query",
+                losesProtection: readers.contains { $0.name == "if" && $0.hasProtection && usesRewrittenVariable($0) }
             )
         }
     }
@@ -64,8 +65,8 @@ extension NginxImporter {
         }
     }
 
-    func reportBehaviorDifference(_ directive: NginxDirective, _ difference: String) {
-        diagnostics.add(.changed, directive.text, at: directive.position, difference)
+    func reportBehaviorDifference(_ directive: NginxDirective, _ difference: String, losesProtection: Bool = false) {
+        diagnostics.add(losesProtection ? .unprotected : .changed, directive.origin, difference)
     }
 }
 

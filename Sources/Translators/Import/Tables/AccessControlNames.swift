@@ -31,6 +31,14 @@ enum AccessControlNames {
         return stems.contains { name.contains($0) } || name.split { !$0.isLetter }.contains(where: words.contains)
     }
 
+    /// The severity for a directive, filter or field that has no effect after the import, given its name.
+    static func severity(ofIgnoring name: some StringProtocol) -> ImportDiagnostic.Severity {
+        let limits: [String] = [
+            "limit_req", "limit_conn", "ratelimit", "rate_limits", "connection_limit", "token_bucket",
+        ]
+        return limits.contains { name.contains($0) } ? .unprotected : .notImported
+    }
+
     /// The rule for a name that no table lists: `denied` if it matches, and otherwise nil.
     static func rule(for name: String) -> DirectiveImportRule? { matches(name) ? .denied(advice) : nil }
 }

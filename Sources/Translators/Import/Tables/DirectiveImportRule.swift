@@ -28,6 +28,8 @@ enum DirectiveImportRule: Sendable {
     ///
     /// The string is the remedy.
     case denied(String)
+    /// The directive is an unsupported limit or filter, and its routes serve without it; the string is the remedy.
+    case unprotected(String)
     /// The import rule is chosen from the directive's arguments.
     case byArguments(@Sendable ([String]) -> DirectiveImportRule)
 
@@ -59,6 +61,8 @@ enum DirectiveImportRule: Sendable {
             ImportDiagnostic(severity: .notImported, position: position, directive: directive, advice: advice)
         case .returns501(let advice):
             ImportDiagnostic(severity: .returns501, position: position, directive: directive, advice: advice)
+        case .unprotected(let advice):
+            ImportDiagnostic(severity: .unprotected, position: position, directive: directive, advice: advice)
         case .broken(let advice):
             ImportDiagnostic(severity: .broken, position: position, directive: directive, advice: advice)
         case .denied(let advice):

@@ -71,6 +71,7 @@ extension NginxDirectiveTable {
         "slice": .notImported(cacheAdvice),
         "gunzip": ruleUnlessDirectiveIsOff(.notImported(bodyFilterAdvice)),
         "ssi": ruleUnlessDirectiveIsOff(.notImported(bodyFilterAdvice)),
+        "more_clear_headers": clearHeadersRule, "more_clear_input_headers": clearHeadersRule,
         "add_trailer": .notImported("Apus forwards trailers unchanged"),
         "userid": ruleUnlessDirectiveIsOff(.notImported("Apus sets no user ID cookie; set one in the backend")),
         "post_action": .notImported("to copy requests, set 'mirror' for the route"),
@@ -98,7 +99,7 @@ extension NginxDirectiveTable {
             else: .denied("encrypted tokens are not supported")
         ),
         "disable_symlinks": ruleUnlessDirectiveIsOff(
-            .changed("Apus follows symlinks that stay within the document root")
+            .unprotected("Apus follows symlinks that stay within the document root")
         ),
         "if_modified_since": .ifFirstArgument(
             isOneOf: ["before"],
@@ -110,7 +111,7 @@ extension NginxDirectiveTable {
             then: .unneeded("Apus already serves at most one range per request"),
             else: .changed("Apus serves one byte range; multi-range requests get the whole file")
         ),
-        "max_headers": .notImported("Apus limits headers by total size: set limits.header_size"),
+        "max_headers": .unprotected("Apus limits headers by total size: set limits.header_size"),
         "proxy_http_version": .ifFirstArgument(
             isOneOf: ["1.1"],
             then: .unneeded(httpVersionAdvice),
@@ -172,6 +173,10 @@ extension NginxDirectiveTable {
         words.contains { $0.lowercased() == "x-accel-redirect" }
             ? .changed("responses with X-Accel-Redirect become 501 if the nginx server has an 'internal' location")
             : .unneeded("these headers only affect caching")
+    }
+    private static let clearHeadersRule = DirectiveImportRule.byArguments { words in
+        words.contains { $0.hasPrefix("-") || $0.contains("*") }
+            ? .unprotected("options and wildcards are not supported: list each header name and import again") : .handled
     }
     private static let pseudoStreamingAdvice = "pseudo-streaming is not supported; players can use Range requests"
     private static let wafAdvice = "Apus has no WAF: keep nginx with ModSecurity behind Apus and proxy to it"

@@ -22,9 +22,17 @@ extension NginxDirectiveTable {
         "ssl_session_store_by_lua", "access_by_lua_no_postpone", "rewrite_by_lua_no_postpone", "mruby_init",
     ]
 
+    /// The directives that run an application inside nginx, or reach one without HTTP.
+    private static let applicationHandlers: Set<String> = [
+        "passenger_enabled", "wsgi_pass", "ajp_pass", "cgi", "cgi_pass", "content_handler_name", "content_handler_code",
+    ]
+
     /// The rule for a directive of one of these modules, or nil for any other directive.
     static func moduleRule(for name: String) -> DirectiveImportRule? {
         if moduleSwitches.contains(name) { return .denied(AccessControlNames.advice) }
+        if applicationHandlers.contains(name) {
+            return .broken("Apus runs no applications: keep this one in nginx on a separate port and proxy to it")
+        }
         if passiveScriptPrefixes.contains(where: name.hasPrefix) { return .notImported(scriptingAdvice) }
         return moduleOptionPrefixes.contains(where: name.hasPrefix) ? .notImported("this module is not supported") : nil
     }
