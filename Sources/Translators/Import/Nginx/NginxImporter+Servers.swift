@@ -214,13 +214,20 @@ extension NginxImporter {
         var isRequired: Bool { directive.firstArgument == "on" }
     }
 
-    private func clientCertificateSettings(of entry: ServerListenPair, _ scope: NginxScope)
-        -> ClientCertificateSettings?
-    {
-        let inner = scope.entering(entry.server.block ?? [])
-        guard let directive = inner.lastDirective("ssl_verify_client"), directive.firstArgument != "off",
-            let caFile = inner.lastDirective("ssl_client_certificate")
-                ?? inner.lastDirective("ssl_trusted_certificate")
+    private func clientCertificateSettings(
+        of entry: ServerListenPair,
+        defaultServer: ServerListenPair,
+        _ scope: NginxScope
+    ) -> ClientCertificateSettings? {
+        var inner = scope.entering(entry.server.block ?? [])
+        guard let directive = inner.lastDirective("ssl_verify_client"), directive.firstArgument != "off" else {
+            return nil
+        }
+        // For a server without a certificate, nginx completes the handshake with the default server's settings.
+        let fallback: NginxScope = scope.entering(defaultServer.server.block ?? [])
+        if inner.peek("ssl_certificate").isEmpty, !fallback.peek("ssl_certificate").isEmpty { inner = fallback }
+        guard inner.isOn("ssl_verify_client"),
+            let caFile = inner.lastDirective("ssl_client_certificate") ?? inner.lastDirective("ssl_trusted_certificate")
         else { return nil }
         let crl = inner.lastDirective("ssl_crl").map { resolvePath($0.firstArgument) }
         let depth = inner.lastDirective("ssl_verify_depth")?.firstArgument ?? "1"
@@ -240,11 +247,26 @@ extension NginxImporter {
     )
         -> [ServerListenPair]
     {
-        let all = entries.map { clientCertificateSettings(of: $0, scope) }
-        guard let first = ([all[defaultServerIndex]] + all).compactMap({ $0 }).first else { return entries }
+        let all = entries.map { clientCertificateSettings(of: $0, defaultServer: entries[defaultServerIndex], scope) }
+        let first: ClientCertificateSettings? = ([all[defaultServerIndex]] + all).compactMap { $0 }.first
         return zip(entries, all).map { entry, own in
-            guard let own else { return entry }
             var entry = entry
+            guard let own, let first else {
+                if let verify = scope.entering(entry.server.block ?? []).peek("ssl_verify_client").last,
+                    verify.firstArgument == "on"
+                {
+                    let advice: String =
+                        "no client CA applies: give this server ssl_certificate and ssl_client_certificate, and import again"
+                    let comment: String = diagnostics.add(.denied, verify.origin, advice)
+                    entry.steps = [.route(.constant(true), .responding(withStatus: 403, comments: [comment]))]
+                } else if let first {
+                    let advice: String =
+                        "the other servers on this address now ask for a client certificate too, so browsers may prompt for one: "
+                        + "give this server a separate address"
+                    diagnostics.add(.mayBreak, first.directive.origin, advice)
+                }
+                return entry
+            }
             if own.ca != first.ca || own.crl != first.crl || Int(own.depth) ?? 0 < Int(first.depth) ?? 0 {
                 let advice = "an Apus listener has one client CA, CRL and depth: give this server a separate address"
                 let comment = diagnostics.add(.denied, own.directive.text, at: own.directive.position, advice)
@@ -259,7 +281,7 @@ extension NginxImporter {
     private func listenerTLSSettings(_ entries: [ServerListenPair], _ scope: NginxScope) -> Settings {
         var tls = Settings()
         var certificates: [Setting] = []
-        let clients = entries.map { clientCertificateSettings(of: $0, scope) }
+        let clients = entries.map { clientCertificateSettings(of: $0, defaultServer: entries[0], scope) }
         for entry in entries {
             for pair in self.certificates(in: scope.entering(entry.server.block ?? []))
             where !certificates.contains(pair) {
