@@ -15,6 +15,16 @@ struct HAProxyLine: Hashable {
     }
     /// The words after the keyword.
     var arguments: [String] { Array(words.dropFirst(keyword.contains(" ") ? 2 : 1)) }
+    /// The arguments before the condition.
+    var actionArguments: [String] { Array(arguments.prefix { $0 != "if" && $0 != "unless" }) }
+
+    var removesHeader: Bool { keyword.hasSuffix("del-header") || keyword.hasSuffix("del") }
+
+    /// Whether the rule hides a header's value, other than by setting a request header.
+    var overwritesHeader: Bool {
+        ["response set-header", "replace-header", "replace-value"].contains(where: keyword.hasSuffix)
+    }
+
     /// The words joined by spaces, as quoted in import diagnostics.
     var text: String { words.joined(separator: " ") }
     /// The directive text and position, recorded on the routes that are generated from this line.

@@ -13,7 +13,7 @@ extension HAProxyRuleTranslator {
     ///
     /// Returns nil for other rules.
     func translateHeaderOrPathRule(_ line: HAProxyLine, when: ConditionExpression) -> [RouteModification]? {
-        var words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
+        var words = line.actionArguments
         let kind = line.keyword.split(separator: " ").last.map(String.init) ?? ""
         let apply: ((inout Settings) -> Void)?
         switch kind {
@@ -81,7 +81,10 @@ extension HAProxyRuleTranslator {
         // Clients cannot spoof a header that Apus sets automatically, so it need not be removed if this rule is dropped.
         let isAutomatic = Self.headersSetByApus[name.lowercased()] != nil
         let removal =
-            isRequestRule && !isAutomatic && !name.isEmpty ? translateRemoveHeaderRule(line, arguments: [name]) : nil
+            line.removesHeader
+            ? apply
+            : isRequestRule && !isAutomatic && !name.isEmpty ? translateRemoveHeaderRule(line, arguments: [name]) : nil
+        if when.hasUnknownCondition, line.removesHeader { return removingHeaderAlways(line) }
         guard !when.hasUnknownCondition else {
             _ = reportUnsupported(line)
             // The rule cannot be imported, so remove its header to prevent clients from spoofing it.
@@ -120,7 +123,7 @@ extension HAProxyRuleTranslator {
             )
         else {
             _ = reportUnsupported(line)
-            return headersKey == "request_headers" && Self.headersSetByApus[lower] == nil
+            return (headersKey == "request_headers" ? Self.headersSetByApus[lower] == nil : !isAddHeader)
                 ? translateRemoveHeaderRule(line, arguments: [name]) : nil
         }
         if headersKey == "request_headers", Self.headersSetByApus[lower] == value {
@@ -146,7 +149,14 @@ extension HAProxyRuleTranslator {
         }
     }
 
-    private func translateRemoveHeaderRule(_ line: HAProxyLine, arguments: [String]) -> ((inout Settings) -> Void)? {
+    /// Reports a removal whose condition is unsupported, and applies it to all requests.
+    func removingHeaderAlways(_ line: HAProxyLine) -> [RouteModification] {
+        guard let removal = translateRemoveHeaderRule(line, arguments: line.actionArguments) else { return [] }
+        diagnostics.add(.changed, line.origin, "the condition has no equivalent, so the header is always removed")
+        return [RouteModification(when: .constant(true), apply: removal)]
+    }
+
+    func translateRemoveHeaderRule(_ line: HAProxyLine, arguments: [String]) -> ((inout Settings) -> Void)? {
         let name = String((arguments.first ?? "").filter { $0 != "^" }.prefix { $0 != ":" })
         let headersKey = Self.headersSettingName(line)
         let isRequest = headersKey == "request_headers"
@@ -156,9 +166,12 @@ extension HAProxyRuleTranslator {
         else {
             return nil
         }
-        if arguments.contains("-m"), !(isRequest && name.lowercased().hasPrefix("x-forwarded-")) {
+        let isPattern: Bool =
+            arguments.contains("-m") && arguments.last != "str"
+            || line.keyword.hasSuffix("del") && name.contains { "*+?[(|".contains($0) }
+        if isPattern, !(isRequest && name.lowercased().hasPrefix("x-forwarded-")) {
             diagnostics.add(
-                .notImported,
+                .unprotected,
                 line.text,
                 at: line.position,
                 "patterns are not supported: list each header name in \(headersKey).remove"
@@ -188,7 +201,7 @@ extension HAProxyRuleTranslator {
 
     private func reportUnsupported(_ line: HAProxyLine) -> [RouteModification]? {
         diagnostics.add(
-            .notImported,
+            line.keyword.contains("replace-") ? .unprotected : .notImported,
             line.text,
             at: line.position,
             "unsupported rule: set request_headers, response_headers or rewrite for the routes"

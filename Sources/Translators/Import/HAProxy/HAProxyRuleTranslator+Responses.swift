@@ -11,16 +11,17 @@ extension HAProxyRuleTranslator {
             return nil
         }
         let kind = line.keyword.split(separator: " ").last.map(String.init) ?? ""
-        let words = Array(line.arguments.prefix { $0 != "if" && $0 != "unless" })
+        let words = line.actionArguments
         let parts = if case .all(let parts) = when { parts } else { [when] }
         let conditions = parts.filter(\.hasUnknownCondition)
         let isRule = ["set-status", "replace-header", "replace-value"].contains(kind)
         guard ["set-header", "add-header", "del-header"].contains(kind) && !conditions.isEmpty || isRule else {
             return nil
         }
+        if line.removesHeader, words.count > 1 || responseMatch(conditions) == nil { return removingHeaderAlways(line) }
         guard let match = responseMatch(conditions), let change = responseChange(action: kind, arguments: words) else {
             diagnostics.add(
-                .notImported,
+                line.overwritesHeader ? .unprotected : .notImported,
                 line.text,
                 at: line.position,
                 "unsupported rule: set response_rules for the routes"
@@ -32,9 +33,11 @@ extension HAProxyRuleTranslator {
         let rest = parts.filter { !$0.hasUnknownCondition }
         let setting = Setting.mapping(rule)
         return [
-            RouteModification(when: ConditionExpression.all(rest).simplified) {
-                $0.append([setting], to: ["response_rules"])
-            }
+            RouteModification(
+                when: ConditionExpression.all(rest).simplified,
+                apply: { $0.append([setting], to: ["response_rules"]) },
+                fallbackIfDropped: line.removesHeader ? translateRemoveHeaderRule(line, arguments: words) : nil
+            )
         ]
     }
 

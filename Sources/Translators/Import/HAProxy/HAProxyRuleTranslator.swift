@@ -30,13 +30,21 @@ struct HAProxyRuleTranslator {
         /// The response to send instead of proxying, if the HAProxy rule cannot be imported.
         var replacementResponse: ImportedRoute?
         var apply: (inout Settings) -> Void = { _ in }
-        /// Removes the rule's request header if the importer drops the rule because there are too many conditional rules.
+        /// Removes the rule's header if the importer drops the rule because there are too many conditions.
         ///
-        /// Otherwise clients could spoof a header that the rule would have overwritten.
+        /// Otherwise clients could spoof or see a header that the rule would have overwritten or removed.
         var fallbackIfDropped: ((inout Settings) -> Void)?
+        /// The rule, if it overwrites a header's value, which dropping it would reveal.
+        var overwritingRule: HAProxyLine?
+
+        func recordingOverwrite(by line: HAProxyLine) -> Self {
+            var change: Self = self
+            if line.overwritesHeader { change.overwritingRule = line }
+            return change
+        }
     }
 
-    /// The maximum number of conditional header or path rules per route.
+    /// The maximum number of distinct conditions on header or path rules per route.
     ///
     /// Each one doubles the number of routes.
     private static let maxConditionalRulesPerRoute = 3
@@ -74,11 +82,11 @@ struct HAProxyRuleTranslator {
                     route.deniesRequests ? HAProxyConditionParser.matchingListElements(in: when) : when
                 steps.append(.route(widened, addingOriginAndDiagnostics(to: route, from: line, when: when)))
             } else if let rules = translateResponseRule(line, when: when) {
-                changes += rules
+                changes += rules.map { $0.recordingOverwrite(by: line) }
             } else if let change = translateHeaderOrPathRule(line, when: when) {
                 steps += unanchoredSteps(of: line, when: when, before: lines[(index + 1)...], laterSteps)
                 changes += change.map { change in
-                    var change = change
+                    var change = change.recordingOverwrite(by: line)
                     let path: ConditionExpression? = rewritten?.undoingRewrite(in: change.pathCondition)
                     change.when = ConditionExpression.all([change.when, path ?? change.pathCondition]).simplified
                     // If there are too many conditional path rewrites to import, replace each with a 501 response now.
@@ -119,23 +127,37 @@ struct HAProxyRuleTranslator {
         diagnostics.add(.denied, line.text, at: line.position, advice)
     }
 
-    /// Drops conditional header and path rules if their number exceeds ``maxConditionalRulesPerRoute``.
+    /// Drops conditional header and path rules if the number of their conditions exceeds ``maxConditionalRulesPerRoute``.
     private func enforcingConditionalRuleLimit(on changes: [RouteModification]) -> [RouteModification] {
-        let count = changes.count { $0.when != .constant(true) && !$0.restrictsAccess && $0.replacementResponse == nil }
+        let count: Int = Set(changes.filter { !$0.restrictsAccess && $0.replacementResponse == nil }.map(\.when))
+            .subtracting([.constant(true)]).count
         guard count > Self.maxConditionalRulesPerRoute, let first = section.lines.first else { return changes }
         let text = "\(section.kind) \(section.name)"
         diagnostics.add(
             .notImported,
             text,
             at: first.position,
-            "too many conditional header or path rules: add them to the routes manually"
+            "too many conditional header or path rules: add them to the routes manually; headers that they removed are now always removed"
         )
         return changes.compactMap { change in
             if change.when == .constant(true) || change.restrictsAccess || change.replacementResponse != nil {
                 return change
             }
             guard change.pathRewrite == nil else { return replacingRewriteWith501(change) }
-            return change.fallbackIfDropped.map { RouteModification(when: .constant(true), apply: $0) }
+            if change.fallbackIfDropped == nil, let rule = change.overwritingRule {
+                diagnostics.add(
+                    .unprotected,
+                    rule.origin,
+                    "too many conditions, so the header keeps its value: add the rule to the routes"
+                )
+            }
+            return change.fallbackIfDropped.map {
+                RouteModification(
+                    when: .constant(true),
+                    appliesToLocalResponses: change.appliesToLocalResponses,
+                    apply: $0
+                )
+            }
         }
     }
 
@@ -213,41 +235,6 @@ struct HAProxyRuleTranslator {
         guard route.deniesRequests else { return .notImplemented(comment) }
         route.comments.append(comment)
         return route
-    }
-
-    private static func applyingModifications(to step: RoutingTreeNode, _ changes: [RouteModification])
-        -> RoutingTreeNode
-    {
-        switch step {
-        case .group(let when, let inner): return .group(when, inner.map { applyingModifications(to: $0, changes) })
-        case .route(let when, let route):
-            var variants: [(when: ConditionExpression, route: ImportedRoute, paths: [ConditionalPathRewrite.Kind])] = [
-                (when, route, [])
-            ]
-            for change in changes {
-                variants = variants.flatMap { when, route, paths in
-                    guard route.isProxied || change.appliesToLocalResponses else { return [(when, route, paths)] }
-                    var changed = change.replacementResponse.map { route.replacingAction(with: $0) } ?? route
-                    if change.pathRewrite != nil {
-                        (changed.settings["rewrite.path"], changed.settings["rewrite.path_prefix"]) = (nil, nil)
-                    }
-                    change.apply(&changed.settings)
-                    if let captures = change.captures { changed.pathCaptures = captures }
-                    // Redirects do not require basic authentication, because their target is not secret.
-                    if changed.actionSettings["redirect"] != nil { changed.settings["basic_auth"] = nil }
-                    let more = paths + [change.pathRewrite].compactMap { $0 }
-                    if change.when == .constant(true) { return [(when, changed, more)] }
-                    return [(.all([when, change.when]), changed, more), (when, route, paths)]
-                }
-            }
-            for index in variants.indices where variants[index].route.isProxied {
-                variants[index].route.settings.applyRequestOverrides(from: route.settings)
-                // Apply the route's own path rewrite last: it comes from an HAProxy `backend`, whose rules run after the frontend's.
-                variants[index].route.combineRewrites(variants[index].paths + [route.pathRewrite].compactMap { $0 })
-            }
-            if variants.count == 1 { return .route(variants[0].when, variants[0].route) }
-            return .group(.constant(true), variants.map { .route($0.when, $0.route) })
-        }
     }
 
     // MARK: Local responses
@@ -337,15 +324,6 @@ struct HAProxyRuleTranslator {
             let advice = "set respond.body to the contents of \(file)"
             return .notImplemented(diagnostics.add(.returns501, line.text, at: line.position, advice))
         }
-        return route
-    }
-}
-
-extension ImportedRoute {
-    /// Replaces this route's action with a local response.
-    fileprivate func replacingAction(with response: Self) -> Self {
-        var route = response
-        (route.match, route.origin, route.comments) = (match, origin, comments + response.comments)
         return route
     }
 }
