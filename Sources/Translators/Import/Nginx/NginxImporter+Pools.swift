@@ -98,13 +98,13 @@ extension NginxImporter {
                     at: server.position,
                     ImportedConfig.Pool.slowStartAdvice
                 )
-            case "service": address = "_\(value)._tcp.\(server.firstArgument)"
+            case "service": address = (value.contains(".") ? value : "_\(value)._tcp") + "." + server.firstArgument
             default: break
             }
         }
-        if address.hasPrefix("_") { return ["srv": .text(address)] }
-        if settings.isEmpty { return .text(address) }
-        settings.entries.insert(.init(key: "address", value: .text(address)), at: 0)
+        let isService: Bool = address.hasPrefix("_") || server.arguments.contains { $0.hasPrefix("service=") }
+        if settings.isEmpty, !isService { return .text(address) }
+        settings.entries.insert(.init(key: isService ? "srv" : "address", value: .text(address)), at: 0)
         return .mapping(settings)
     }
 
@@ -199,7 +199,10 @@ extension NginxImporter {
                 ],
                 to: &pool.settings
             )
-            let reasons = (scope.lastDirective("proxy_next_upstream")?.arguments ?? []).compactMap { reason in
+            let next: NginxDirective? = scope.lastDirective(
+                target.isGRPC ? "grpc_next_upstream" : "proxy_next_upstream"
+            )
+            let reasons = (next?.arguments ?? []).compactMap { reason in
                 reason.hasPrefix("http_5") ? Setting.text(String(reason.dropFirst(5))) : nil
             }
             pool.settings["passive_health.statuses"] = reasons.isEmpty ? "off" : .list(reasons)
@@ -287,17 +290,27 @@ extension NginxImporter {
         if !scope.isOn(kind + "verify") {
             tls["verify"] = "false"
         } else {
+            for verify in scope.peek(kind + "verify") {
+                diagnostics.add(
+                    .mayBreak,
+                    verify.origin,
+                    "Apus ignores the common name: the backend's certificate needs a subjectAltName"
+                )
+            }
             tls["ca"] = scope.lastDirective(kind + "trusted_certificate").map { .text(resolvePath($0.firstArgument)) }
             if tls["ca"] != nil {
                 tls["verify_depth"] = .text(scope.lastDirective(kind + "verify_depth")?.firstArgument ?? "1")
             }
         }
         let name =
-            scope.lastDirective(kind + "name")?.firstArgument
+            scope.lastDirective(kind + "name").flatMap { $0.firstArgument == "$proxy_host" ? nil : $0.firstArgument }
             ?? (poolNamesByUpstream[target.authority] == nil ? nil : target.authority)
         if let name, ["$host", "$http_host", "$ssl_server_name"].contains(name) {
             tls["server_name"] = "${host}"
-        } else if let name, !name.contains("$"), name.contains(".") || name != target.authority {
+        } else if let name, !name.contains("$"),
+            name.contains(".") || name != target.authority || scope.isOn(kind + "verify")
+                || scope.isOn(kind + "server_name")
+        {
             tls["server_name"] = .text(name)
         }
         if scope.lastDirective(kind + "protocols")?.arguments == ["TLSv1.3"] { tls["minimum_version"] = "1.3" }

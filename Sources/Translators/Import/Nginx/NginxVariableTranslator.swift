@@ -57,7 +57,9 @@ struct NginxVariableTranslator {
         if isForAccessLog, let name = Self.logVariablesByNginxName[variable] { return "${\(name)}" }
         if isForAccessLog, Self.alwaysEmptyVariables.contains(variable) { return "-" }
         if let name = Self.routeVariablesByNginxName[variable] { return "${\(name)}" }
-        if variable == "server_name" { return scope.lastDirective("server_name")?.firstArgument }
+        if variable == "server_name" {
+            return scope.allDirectives("server_name").first.map { $0.firstArgument.trimmingPrefix(".").lowercased() }
+        }
         if let map = scope.mapName(of: variable) { return "${map:\(map)}" }
         if variable.count == 1, variable.first?.isNumber ?? false { return captureGroupTemplate(variable) }
         if variable == "request_uri" { return "${path}\(emulateVariableWithMap("is_args") ?? "")${query}" }
