@@ -30,6 +30,20 @@ extension NginxImporter {
         } catch {
             return route.comments.append(error.report(to: diagnostics))
         }
+        diagnostics.add(
+            .mayBreak,
+            cache.origin,
+            "X-Accel-Expires can only shorten a lifetime: have the backend send s-maxage, or set cache.ttl"
+        )
+        diagnostics.add(
+            .mayBreak,
+            cache.origin,
+            "range requests store nothing, so a file that is only requested in ranges is never cached"
+        )
+        for bypass in scope.peek("proxy_cache_bypass")
+        where !scope.peek("proxy_no_cache").contains(where: { $0.arguments == bypass.arguments }) {
+            diagnostics.add(.mayBreak, bypass.origin, "a bypass does not refresh the cache: use apus purge")
+        }
         let removed: [String] = route.settings["request_headers.remove"]?.allStrings ?? []
         if scope.requiresCredentials || !removed.contains(where: { ["*", "cookie"].contains($0.lowercased()) }) {
             reportBehaviorDifference(cache, ImportedCache.credentialsAdvice)

@@ -83,6 +83,10 @@ extension NginxImporter {
         case "limit_req_zone", "limit_conn_zone":
             return first.contains(#/^\$(http_(?!host)|cookie_)\w+$/#)
                 ? "requests without this key are limited by client IP, whereas nginx exempts them" : nil
+        case "set" where first == "$args":
+            return
+                "only an unconditional value with supported variables becomes rewrite.query; $arg_*, rewrites and redirects see the original query"
+        case "set" where first == "$limit_rate": return "bandwidth limiting is not supported"
         case "mirror" where first != "off":
             return "the copy has the backend's path, and bodies over mirror.body_size are not mirrored"
         default: return nil

@@ -16,6 +16,11 @@ extension NginxImporter {
             if headers.contains("upgrade") { settings["timeouts.tunnel"] = time }
         }
         readRequestHeaders(&settings, in: scope, target: target)
+        if scope.possibleValuesByVariable["args"] != nil {
+            settings["rewrite.query"] = NginxVariableTranslator(scope: scope).translateVariables(in: "$args").map {
+                .text($0)
+            }
+        }
         settings.addMissingEntries(from: commonRouteSettings(in: scope))
         settings.addMissingEntries(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
         addErrorPages(to: &settings, in: scope)

@@ -184,11 +184,18 @@ struct NginxScope {
         guard directive.arguments.count == 2 else { return }
         let name = String(directive.firstArgument.drop { $0 == "$" })
         let new = possibleExpansions(of: replacingCapturesWithVariables(directive.arguments[1])).map {
-            ConditionalValue(text: $0.text, when: .all([condition, $0.when]))
+            // The client's query goes by its other name, so that the new value does not refer to itself.
+            let text: String =
+                name == "args" ? $0.text.replacing(#/\$(\{args\}|args(?!\w))/#, with: "${query_string}") : $0.text
+            return ConditionalValue(text: text, when: .all([condition, $0.when]))
         }
         let all =
             condition == .constant(true)
-            ? new : new + (possibleValuesByVariable[name] ?? [ConditionalValue(text: "", when: .constant(true))])
+            ? new
+            : new
+                + (possibleValuesByVariable[name] ?? [
+                    ConditionalValue(text: name == "args" ? "$query_string" : "", when: .constant(true))
+                ])
         possibleValuesByVariable[name] = all.count > Self.maxPossibleValuesPerVariable ? nil : all
     }
 
