@@ -186,14 +186,25 @@ extension HAProxyImporter {
     ///
     /// They match by prefix, so that stats requests are never proxied.
     private func statsPageSteps(of section: HAProxySection) -> [RoutingTreeNode] {
-        guard section.listenerKind == .http, let path = section.statsPath,
+        guard section.listenerKind == .http,
             let line = section.lastLine(withKeyword: "stats uri") ?? section.statsPageLine
         else { return [] }
         diagnostics.add(.returns501, line.text, at: line.position, "use apus top, apus pools or the admin API")
-        var when = ConditionExpression.condition(.path, [StringMatchPattern(kind: .prefix, text: path)])
-        // Match on the query parameter too, or the stats URI `/?stats` would match every request.
-        if path == "/", let name = line.text.firstMatch(of: #/\?(\w+)/#)?.output.1 {
-            when = .all([.condition(.path, [.exact(path)]), .condition(.query(String(name)), [.anything])])
+        let uri: String = section.lastLine(withKeyword: "stats uri")?.arguments.first ?? "/haproxy?stats"
+        let path: String = String(uri.prefix { $0 != "?" && $0 != ";" })
+        var when = ConditionExpression.condition(
+            .path,
+            [StringMatchPattern(kind: path == uri ? .prefix : .exact, text: path)]
+        )
+        if let mark = uri.firstIndex(of: "?") {
+            let query: String = "^" + StringMatchPattern.escaped(String(uri[mark...].dropFirst()))
+            let map: String = mapTranslator.generatedMaps.registerMap(
+                key: "${query}",
+                matching: query,
+                value: "1",
+                preferredName: "is-stats"
+            )
+            when = .all([when, .condition(.map(map), [.anything])])
         }
         return [.route(when, .responding(withStatus: 501))]
     }

@@ -53,15 +53,6 @@ struct HAProxySection {
         lastLine(withKeyword: "stats enable") ?? lines.first { $0.keyword.hasPrefix("stats ") }
     }
 
-    /// The path of the stats page, or nil if it is disabled.
-    var statsPath: String? {
-        guard let uri = lastLine(withKeyword: "stats uri")?.arguments.first ?? (statsPageLine == nil ? nil : "/haproxy")
-        else {
-            return nil
-        }
-        return String(uri.prefix { $0 != "?" && $0 != ";" })
-    }
-
     /// The section without the options that a later `no option` line disables.
     var withoutNegatedOptions: Self {
         var section = self
