@@ -257,6 +257,12 @@ struct HAProxyConditionParser {
         let ignoresCase = ignoresCase && subject != .host && subject != .serverName && subject != .method
         var patterns = values.map { pattern($0, matchMethod: fetch.matchMethod ?? "str", ignoresCase: ignoresCase) }
         if [.host, .serverName].contains(subject) { patterns = patterns.flatMap(\.hostnamePatterns) }
+        if subject == .serverName {
+            patterns = patterns.flatMap {
+                $0.kind == .suffix && !$0.text.hasPrefix(".")
+                    ? [.exact($0.text), StringMatchPattern(kind: .suffix, text: "." + $0.text)] : [$0]
+            }
+        }
         if subject == .host, HAProxySampleFetch.portStrippingConverters.isDisjoint(with: fetch.converters) {
             return .condition(.host, StringMatchPattern.hostMatchPatterns(fromHostHeaderPatterns: patterns))
         }

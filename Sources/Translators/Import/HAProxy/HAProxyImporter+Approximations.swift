@@ -155,6 +155,9 @@ extension HAProxyLine {
     /// Describes how a sample fetch in this line differs from its translation.
     fileprivate func fetchCaveat(in section: HAProxySection) -> String? {
         if let difference = Self.fetchDifference(in: text) { return difference }
+        if text.contains("_sni"), text.contains(#/_sni(_end|\S*( -i)? -m end)( -i)?( \.\S+)* \w/#) {
+            return "in TCP mode, a suffix such as a.example matches that name and its subdomains, but not beta.example"
+        }
         return words[0] == "http-request" && deniesClients && textWithACLDefinitions(of: section).contains("ssl_fc_sni")
             ? "Apus tests the Host header instead of the SNI name" : nil
     }

@@ -87,6 +87,9 @@ struct RoutingTreeFlattener {
                     ?? (isSingleCondition ? nil : expandedRoutes(route, when: both, allowsNegation: true))
             {
                 routes += written
+            } else if listenerProtocol != .http, route.origin != nil, expandedRoutes(route, when: .not(when)) == nil {
+                // Later routes cannot exclude these connections either, so this is the rule to report.
+                routes += routesReturning501(replacing: route, when: both, requirement: requirement)
             } else if route.deniesRequests || matchesAllRequests(steps[(index + 1)...]) {
                 // If a `match` can express only the negation of this route's condition, add the negation to all later
                 // routes and put this route last.
