@@ -12,6 +12,10 @@ package struct GeneratedRouteMatch: Equatable {
     package var serverNames: [String] = []
     /// For TLS passthrough, whether the client must or must not use TLS; nil matches both.
     package var usesTLS: Bool?
+    /// A file that must exist.
+    package var existingFile: String?
+    /// The pools that must all be down.
+    package var downPools: [String] = []
 
     /// A match with a condition on the path alone.
     package init(path: Path = .any) { self.path = path }
@@ -21,6 +25,8 @@ package struct GeneratedRouteMatch: Equatable {
         case exact(String)
         /// A path prefix that ends at a segment boundary.
         case prefix(String)
+        /// A path prefix that may end within a segment.
+        case startsWith(String)
         case regex(String)
     }
 
@@ -63,8 +69,20 @@ package struct RouteMatchBuilder {
     /// Whether a negated condition with no direct `match` equivalent is converted to a regex; otherwise the conversion fails.
     package var allowsRegexForNegation: Bool
 
-    package init(rejectsRequests: Bool = false, negatesWithRegex: Bool = false) {
+    let prefixStyle: PrefixStyle
+
+    /// Which path prefixes become `path_starts_with`.
+    package enum PrefixStyle {
+        /// None, since labels cannot use that key.
+        case segments
+        /// Those without a trailing slash. `/a/` becomes `path_prefix`, which also matches `/a`.
+        case partialSegments
+        case bytes
+    }
+
+    package init(rejectsRequests: Bool = false, negatesWithRegex: Bool = false, prefixStyle: PrefixStyle = .segments) {
         (self.routeRejectsRequests, self.allowsRegexForNegation) = (rejectsRequests, negatesWithRegex)
+        self.prefixStyle = prefixStyle
     }
 
     /// Converts a condition expression to alternative route `match` sections: empty if it is never true, nil if it
@@ -121,6 +139,14 @@ package struct RouteMatchBuilder {
             guard match.usesTLS != condition.isNegated else { return [] }
             changed.usesTLS = !condition.isNegated
             return [changed]
+        case .fileExists(let path):
+            if condition.isNegated { return match.existingFile == path ? [] : nil }
+            changed.existingFile = path
+            return match.existingFile ?? path == path ? [changed] : nil
+        case .poolDown(let name):
+            if match.downPools.contains(name) { return condition.isNegated ? [] : [match] }
+            changed.downPools.append(name)
+            return condition.isNegated ? nil : [changed]
         case .host: return addingHost(condition, to: match)
         case .path:
             return pathMatches(condition).compactMap { path in

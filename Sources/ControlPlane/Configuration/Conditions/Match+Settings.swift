@@ -11,6 +11,7 @@ extension GeneratedRouteMatch {
         case .any: if routeRewritesPrefix { settings["path_prefix"] = "/" }
         case .exact(let path): settings["path"] = .text(path)
         case .prefix(let path): settings["path_prefix"] = .text(path)
+        case .startsWith(let start): settings["path_starts_with"] = .text(start)
         case .regex(let expression): settings["path_regex"] = .text(expression)
         }
         settings["methods"] = Self.scalarOrList(of: methods)
@@ -19,6 +20,8 @@ extension GeneratedRouteMatch {
             let networks = Self.scalarOrList(of: clientAddressCondition.networks) ?? []
             settings["client"] = clientAddressCondition.isNegated ? ["not": networks] : networks
         }
+        settings["file_exists"] = existingFile.map { .text($0) }
+        if !downPools.isEmpty { settings["pools_down"] = .list(downPools.map { .text($0) }) }
         return settings
     }
 

@@ -27,7 +27,16 @@ extension RouteMatchBuilder {
         case .exact where !pattern.ignoresCase: return .exact(text)
         case .prefix where text == "/" || text.isEmpty: return .any
         case .prefix where !pattern.ignoresCase:
-            if text.hasSuffix("/") { return .prefix(Self.withoutTrailingSlash(text)) }
+            if text.hasSuffix("/"), prefixStyle != .bytes { return .prefix(Self.withoutTrailingSlash(text)) }
+            if prefixStyle != .segments {
+                // Normalization would change the meaning of a prefix such as `/.`.
+                let isNormal: Bool =
+                    text.hasPrefix("/")
+                    && !["//", "/./", "/../", ";", "%", "*", "\\"].contains(
+                        where: (pattern.text + (text.hasSuffix(".") ? "/" : "")).contains
+                    )
+                return isNormal ? .startsWith(text) : .regex(pattern.regex)
+            }
             // Other proxies match `/api` as a plain prefix of `/apix` too, so a converted deny rule must do the same.
             let endsSegment = text.last.map { $0.isLetter || $0.isNumber } ?? false
             return routeRejectsRequests || !endsSegment ? .regex(pattern.regex) : .prefix(text)
@@ -138,6 +147,7 @@ extension GeneratedRouteMatch.Path {
     package static func intersection(_ one: Self, _ other: Self) -> Self? {
         switch (one, other) {
         case (.any, let path), (let path, .any): return path
+        case (.startsWith(let start), let path), (let path, .startsWith(let start)): return path.starting(with: start)
         case (.exact(let one), .exact(let other)): return one == other ? .exact(one) : nil
         case (.exact(let path), .prefix(let prefix)), (.prefix(let prefix), .exact(let path)):
             return prefixContainsPath(prefix, path) ? .exact(path) : nil
@@ -155,6 +165,17 @@ extension GeneratedRouteMatch.Path {
             return .regex("(?=\(RouteMatchBuilder.regex(forPath: path))$)(?:\(expression))")
         case (.regex(let one), .regex(let other)):
             return one == other ? .regex(one) : .regex("(?=(?:\(other))$)(?:\(one))")
+        }
+    }
+
+    private func starting(with start: String) -> Self? {
+        switch self {
+        case .any: .startsWith(start)
+        case .exact(let path): path.hasPrefix(start) ? self : nil
+        case .prefix(let prefix):
+            prefix.hasPrefix(start) ? self : Self.prefixContainsPath(prefix, start) ? .startsWith(start) : nil
+        case .startsWith(let other): other.hasPrefix(start) ? self : start.hasPrefix(other) ? .startsWith(start) : nil
+        case .regex(let expression): .regex("(?=\(RouteMatchBuilder.regex(forPath: start)))(?:\(expression))")
         }
     }
 

@@ -112,6 +112,8 @@ package struct RequestCondition: Hashable {
         case serverName
         /// Whether the client sent a ClientHello, for TLS passthrough.
         case clientHello
+        /// The state of a file or pool on the node.
+        case fileExists(String), poolDown(String)
     }
 
     package var subject: Subject

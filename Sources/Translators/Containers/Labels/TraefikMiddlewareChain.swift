@@ -235,7 +235,7 @@ struct TraefikMiddlewareChain {
             switch path {
             case .prefix(let whole): written = ("path_prefix", whole)
             case .exact(let whole): written = ("path", whole)
-            case .any, .regex:
+            case .any, .startsWith, .regex:
                 configuration.reportIgnoredLabel(
                     label,
                     "cannot be applied to a rule with a path regex; use PathPrefix instead"

@@ -58,7 +58,7 @@ extension HAProxyImporter {
             readListenerSettings(of: &listener, section, bind)
             let info = ConditionExpression.ListenerInfo(usesTLS: bind.usesTLS, port: bind.port)
             listener.routes = RoutingTreeFlattener(listenerInfo: info, listenerProtocol: kind, diagnostics: diagnostics)
-                .routes(of: steps)
+                .routesGuardingBarePaths(of: steps)
             if kind == .tcp { listener.hoistConnectionLimits(of: steps) }
             listener.substituteListenPort(bind.port)
             for (option, rule) in unsupportedOptions(of: bind) { reportBindOption(option, rule, section, &listener) }

@@ -117,7 +117,7 @@ extension ImportedConfig {
         }
         if let path = prefixes.first {
             diagnostics.addGeneral(
-                "A path_prefix matches whole segments: \(path) matches \(path) and \(path)/x, but not \(path)x."
+                "A path_prefix matches whole segments: the imported prefix \(path)/ also matches \(path)."
             )
         }
         if listeners.contains(where: { $0.routes.contains { !$0.match.hosts.isEmpty } }) {

@@ -273,7 +273,9 @@ extension GeneratedRouteMatch {
         let keys = settingPath.split(separator: ".").map { $0.prefix { $0 != "[" } }
         switch keys.dropFirst().first {
         case "host": hosts = []
-        case "path", "path_prefix", "path_regex": self.path = .any
+        case "path", "path_prefix", "path_starts_with", "path_regex": self.path = .any
+        case "file_exists": existingFile = nil
+        case "pools_down": downPools = []
         case "methods": methods = []
         case "client": clientAddressCondition = nil
         case "headers", "cookies", "query", "maps": valueConditions.removeAll { $0.sectionKey == String(keys[1]) }

@@ -8,6 +8,8 @@ struct RewritePathRegexAndPrefix: Equatable {
     var captureRegex: String?
     /// The request path prefix that `rewrite.path_prefix` or `redirect.path_prefix` replaces, if any.
     var replacedPrefix: String?
+    /// Like ``replacedPrefix``, which takes precedence, but the prefix may end within a segment.
+    var replacedStart: String?
 }
 
 extension ImportedRoute {
@@ -22,6 +24,12 @@ extension ImportedRoute {
             for path in [["rewrite"], ["redirect"]] {
                 preservePrefixRewrite(of: prefix, at: path, asCaptureGroup: number)
             }
+        } else if let start = pathCaptures.replacedStart {
+            preserveRewrite(
+                ofStart: start,
+                asCaptureGroup: RegexCaptureGroups.count(in: groups ?? "") + 1,
+                needsRegex: groups != nil
+            )
         }
         guard let groups else { return }
         switch match.path {
@@ -30,6 +38,8 @@ extension ImportedRoute {
         case .exact(let path): match.path = .regex("(?=(?:\(groups))$)\(RouteMatchBuilder.regex(forPath: path))")
         case .prefix(let prefix):
             match.path = .regex("(?=(?:\(groups))$)\(RouteMatchBuilder.regex(forPath: prefix))(?:/.*)?")
+        case .startsWith(let start):
+            match.path = .regex("(?=(?:\(groups))$)\(RouteMatchBuilder.regex(forPath: start)).*")
         case .regex(let other): match.path = .regex("(?=(?:\(groups))$)(?:\(other))")
         }
     }
@@ -37,7 +47,11 @@ extension ImportedRoute {
     /// Replaces a path prefix, appending the rest of the path verbatim.
     mutating func rewritePathPrefix(_ oldPrefix: String, to newPrefix: String) {
         guard oldPrefix != newPrefix else { return }
-        guard oldPrefix.hasSuffix("/") == newPrefix.hasSuffix("/") else {
+        guard oldPrefix.hasSuffix("/") else {
+            settings["rewrite.path_prefix"] = .text(newPrefix)
+            return pathCaptures.replacedStart = oldPrefix
+        }
+        guard newPrefix.hasSuffix("/") else {
             settings["rewrite.path"] = .text(newPrefix + "${1}")
             return pathCaptures.captureRegex = RouteMatchBuilder.regex(forPath: oldPrefix) + "(.*)"
         }
@@ -53,6 +67,19 @@ extension ImportedRoute {
         return (Setting.mapping(settings).allStrings + Setting.mapping(actionSettings).allStrings).contains {
             $0.contains(#/\$\{\d+\}/#)
         }
+    }
+
+    /// Uses a capture group for the rest of the path, unless the route matches just the prefix that it replaces.
+    private mutating func preserveRewrite(ofStart start: String, asCaptureGroup number: Int, needsRegex: Bool) {
+        let own: GeneratedRouteMatch.Path = .startsWith(RouteMatchBuilder.percentEncoded(start))
+        guard let new = settings["rewrite.path_prefix"]?.text, match.path != own || needsRegex else { return }
+        let regex: String = RouteMatchBuilder.regex(forPath: start) + "(.*)"
+        settings["rewrite.path_prefix"] = nil
+        if case .exact(let path) = match.path {
+            return settings["rewrite.path"] = .text(new + path.dropFirst(RouteMatchBuilder.percentEncoded(start).count))
+        }
+        match.path = GeneratedRouteMatch.Path.intersection(match.path, .regex(regex)) ?? match.path
+        settings["rewrite.path"] = .text(new + "${\(number)}")
     }
 
     private mutating func preservePrefixRewrite(
@@ -73,10 +100,12 @@ extension ImportedRoute {
         // A catch-all route matches more paths than the prefix that it rewrites, so narrow its match to that prefix.
         if oldPrefix != "/", match.path == .any { match.path = .prefix(oldPrefix) }
         if case .prefix(let wider) = match.path, oldPrefix.hasPrefix(wider + "/") { match.path = .prefix(oldPrefix) }
+        if case .startsWith(let wider) = match.path, oldPrefix.hasPrefix(wider) { match.path = .prefix(oldPrefix) }
         var (prefix, path): (String?, String?) = (nil, nil)
         switch match.path {
         case .any: prefix = new
         case .prefix(let literalPrefix): prefix = literalPrefix == oldPrefix ? new : rewrittenPrefix(literalPrefix)
+        case .startsWith(let start): prefix = rewrittenPrefix(start)
         case .exact(let whole): path = rewrittenPrefix(whole)
         case .regex(let expression):
             let start = oldPrefix == "/" ? "" : RouteMatchBuilder.regex(forPath: oldPrefix)

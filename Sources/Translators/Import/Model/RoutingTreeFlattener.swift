@@ -10,6 +10,24 @@ struct RoutingTreeFlattener {
     var listenerProtocol = ImportedConfig.ListenerProtocol.http
     /// Collects diagnostics for routes whose conditions Apus cannot express.
     let diagnostics: ImportDiagnosticCollector
+    var prefixStyle: RouteMatchBuilder.PrefixStyle = .partialSegments
+
+    /// Like ``routes(of:)``, but the prefix `/a/` does not match `/a` if that could bypass a later route's protection.
+    ///
+    /// The nginx importer has explicit steps for such paths instead.
+    func routesGuardingBarePaths(of steps: [RoutingTreeNode]) -> [ImportedRoute] {
+        let routes: [ImportedRoute] = routes(of: steps)
+        let bypassesProtection: Bool = routes.indices.contains { index in
+            guard case .prefix(let path) = routes[index].match.path, !routes[index].deniesRequests else { return false }
+            return routes[index...].contains {
+                GeneratedRouteMatch.Path.intersection($0.match.path, .exact(path)) != nil
+                    && $0.hasProtection(missingFrom: routes[index])
+            }
+        }
+        var exact: Self = self
+        exact.prefixStyle = .bytes
+        return bypassesProtection ? exact.routes(of: steps) : routes
+    }
 
     /// Flattens the routing steps into an equivalent first-match list of routes.
     func routes(of steps: [RoutingTreeNode]) -> [ImportedRoute] {
@@ -145,14 +163,10 @@ struct RoutingTreeFlattener {
     private func expandedRoutes(_ route: ImportedRoute, when: ConditionExpression, allowsNegation: Bool = false)
         -> [ImportedRoute]?
     {
-        // In other proxies, the prefix `/api` also matches `/apix`. A route that requires authentication must match
-        // such paths too, or a later route would serve them unauthenticated.
-        let hasAuth = InvalidSettingRemover.authSettingNames.contains {
-            route.settings[$0].map { $0 != "off" } ?? false
-        }
         let matcher = RouteMatchBuilder(
-            rejectsRequests: route.deniesRequests || hasAuth && !when.simplified(for: listenerInfo).hasUnknownCondition,
-            negatesWithRegex: allowsNegation
+            rejectsRequests: route.deniesRequests,
+            negatesWithRegex: allowsNegation,
+            prefixStyle: prefixStyle
         )
         guard let matches = matcher.routeMatches(for: when.simplified(for: listenerInfo)) else { return nil }
         return matches.enumerated().flatMap { index, match -> [ImportedRoute] in
@@ -181,5 +195,16 @@ struct RoutingTreeFlattener {
         guard listenerProtocol == .http else { return [response] }
         return expandedRoutes(response, when: when, allowsNegation: true)
             ?? expandedRoutes(response, when: requirement, allowsNegation: true) ?? [response]
+    }
+}
+
+extension ImportedRoute {
+    fileprivate func hasProtection(missingFrom other: Self) -> Bool {
+        let keys: [String] =
+            InvalidSettingRemover.authSettingNames + [
+                "rate_limit", "client_limit", "request_headers.remove", "response_headers.remove",
+            ]
+        return deniesRequests && origin != nil
+            || keys.contains { settings[$0] != nil && settings[$0] != other.settings[$0] }
     }
 }

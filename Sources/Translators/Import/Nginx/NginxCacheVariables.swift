@@ -95,7 +95,7 @@ struct NginxCacheVariables {
         let key: String?
         switch test.subject {
         case .host, .path, .query, .method: return ""
-        case .client, .serverName, .clientHello: return nil
+        case .client, .serverName, .clientHello, .fileExists, .poolDown: return nil
         case .header(let name): key = "${header:\(name)}"
         case .cookie: key = mapName(reading: test.subject).map { "${map:\($0)}" }
         case .map(let name): key = "${map:\(name)}"

@@ -65,7 +65,19 @@ extension NginxImporter {
                 .route(directoryCondition(in: scope, location: location), paths.isEmpty ? rest : forDirectories)
             )
         }
-        return steps + [.route(.constant(true), route)]
+        return confining(steps + [.route(.constant(true), route)], toAlias: directory.aliasedPrefix, in: scope)
+    }
+
+    /// Responds with 404 to /imgx if /img has an `alias`, where nginx would look outside the directory.
+    private func confining(_ steps: [RoutingTreeNode], toAlias prefix: String?, in scope: NginxScope)
+        -> [RoutingTreeNode]
+    {
+        guard let prefix, !prefix.hasSuffix("/"), internalRedirectDepth == 0 else { return steps }
+        diagnostics.addGeneral("An alias for a location such as /img serves /img/x, but not /imgx.")
+        return [
+            .group(.condition(.path, [StringMatchPattern(kind: .prefix, text: prefix + "/")]), steps),
+            notFoundStep(in: scope),
+        ]
     }
 
     /// The route settings for a location that serves static files.

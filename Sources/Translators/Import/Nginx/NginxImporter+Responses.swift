@@ -106,7 +106,7 @@ extension NginxImporter {
             else { return }
             $0.settings.append([["status": .text("\(page.newErrorStatus ?? status)")]], to: ["response_rules"])
         }
-        // Keep a denial, which also matches partial path segments.
+        // Keep the denial for any request that the named location's routes do not match.
         return [jump] + ([401, 403, 404].contains(status) ? [.route(.constant(true), route)] : [])
     }
 

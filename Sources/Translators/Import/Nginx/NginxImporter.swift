@@ -172,9 +172,6 @@ final class NginxImporter {
             all.append("header_size limits all request headers together, not each line")
         }
         let locations = httpBlock.flatMap(\.descendants).filter { $0.name == "location" }.map { NginxLocation($0) }
-        if let prefix = locations.first(where: { $0.isPrefix && !$0.pathPattern.hasSuffix("/") })?.pathPattern {
-            all.append("path_prefix: \(prefix) does not match \(prefix)x")
-        }
         let rewritten = httpBlock.flatMap(\.descendants).lazy.filter { $0.name == "rewrite" && $0.arguments.count > 1 }
             .compactMap { SimplifiedPathRewrite($0.firstArgument, $0.arguments[1]).replacedPrefix?.withTrailingSlash }
         if let prefix = rewritten.first {
