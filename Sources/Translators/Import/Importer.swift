@@ -72,6 +72,7 @@ package struct Importer {
         for index in config.pools.indices { config.pools[index].spreadRequestsWithoutHashKey() }
         config.resolveRelativeServerPorts()
         config.addMissingSectionsAndHoistSettings(diagnostics)
+        config.finishLimits(diagnostics)
         SettingRangeAdjuster(diagnostics: diagnostics, position: diagnostics.start)
             .adjust(&config)
         config.reportBehaviorDifferences(diagnostics)

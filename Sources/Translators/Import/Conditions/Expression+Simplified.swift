@@ -1,6 +1,15 @@
 import ApusConfiguration
 
 extension ConditionExpression {
+    /// The conditions that must all hold.
+    var conjuncts: [Self] {
+        switch simplified {
+        case .all(let parts): parts.flatMap(\.conjuncts)
+        case .constant(true): []
+        case let other: [other]
+        }
+    }
+
     /// The condition without terms that are always true.
     ///
     /// Tests of the listener's port or use of TLS are not evaluated.

@@ -333,9 +333,11 @@ extension EnvoyImporter {
                 let tokens: String = (perFill?["value"] ?? perFill)?.text ?? "1"
                 let advice = "the limit applies to all requests, regardless of filter_enabled and filter_enforced"
                 diagnostics.add(.changed, "token_bucket", at: filePosition(ofLine: bucket.line), advice)
-                listener.settings["rate_limit.requests"] = .text(tokens)
-                listener.settings["rate_limit.per"] = bucket["fill_interval"]?.durationSetting
-                listener.settings["rate_limit.burst"] = bucket["max_tokens"]?.text.map { .text($0) }
+                var limit: Settings = Settings()
+                limit["requests"] = .text(tokens)
+                limit["per"] = bucket["fill_interval"]?.durationSetting
+                limit["burst"] = bucket["max_tokens"]?.text.map { .text($0) }
+                listener.settings.addRateLimit(.mapping(limit))
             }
             if ["jwt_authn", "basic_auth", "ext_authz"].contains(name) {
                 return readAuthFilter(name, filter, config, &listener)

@@ -59,7 +59,7 @@ extension HAProxyImporter {
             let info = ConditionExpression.ListenerInfo(usesTLS: bind.usesTLS, port: bind.port)
             listener.routes = RoutingTreeFlattener(listenerInfo: info, listenerProtocol: kind, diagnostics: diagnostics)
                 .routesGuardingBarePaths(of: steps)
-            if kind == .tcp { listener.hoistConnectionLimits(of: steps) }
+            if kind == .tcp { listener.hoistConnectionLimits(of: steps, diagnostics) }
             listener.substituteListenPort(bind.port)
             for (option, rule) in unsupportedOptions(of: bind) { reportBindOption(option, rule, section, &listener) }
             importedConfig.listeners.append(listener)
@@ -123,7 +123,7 @@ extension HAProxyImporter {
 
     // MARK: Rules
 
-    private func ruleTranslator(_ section: HAProxySection) -> HAProxyRuleTranslator {
+    func ruleTranslator(_ section: HAProxySection) -> HAProxyRuleTranslator {
         let conditions = HAProxyConditionParser(section, diagnostics: diagnostics, maps: mapTranslator) {
             [unowned self] in
             readLines(of: $0)
@@ -132,7 +132,6 @@ extension HAProxyImporter {
             section: section,
             conditionParser: conditions,
             diagnostics: diagnostics,
-            ratePeriodsByStickTable: ratePeriodsByStickTable,
             userlistsByName: userlistsByName,
             mapTranslator: mapTranslator,
             importer: self

@@ -14,8 +14,8 @@ final class HAProxyImporter {
         arguments: [],
         position: FilePosition(file: "", line: 1)
     )
-    /// The period for which each stick table measures rates, by the name of its section.
-    var ratePeriodsByStickTable: [String: String] = [:]
+    /// The sections that are imported, with their defaults and with variables inlined.
+    private(set) var resolvedSections: [HAProxySection] = []
     /// The users of each `userlist`, by its name.
     var userlistsByName: [String: HAProxyUserlist] = [:]
     /// The lines of each `http-errors` section, by its name.
@@ -50,14 +50,10 @@ final class HAProxyImporter {
         reportApproximations(in: sections)
         sections = inheritingDefaults(sections)
         writtenSections = sections
-        for section in sections {
-            for table in section.allLines(withKeyword: "stick-table") {
-                let rate = table.words.joined(separator: " ").firstMatch(of: #/(?:http_req|conn)_rate\(([^)]+)\)/#)
-                ratePeriodsByStickTable[section.name] = rate.map { String($0.output.1) }
-            }
-        }
+        for section in sections { _ = section.allLines(withKeyword: "stick-table") }
         sections = sections.map { expandingEnvironmentVariables($0.withoutNegatedOptions.withVariablesInlined) }
         sections = sections.map { $0.withInferredMode(among: sections) }
+        resolvedSections = sections
         textOfLinesTestingCookies = sections.flatMap(\.lines).filter {
             $0.text.contains("cook") && $0.keyword != "cookie"
         }

@@ -6,41 +6,48 @@ extension HAProxyRuleTranslator {
     /// Translates an HAProxy `conn_cur` or `conn_rate` condition into a per-client limit, or returns nil for other conditions.
     ///
     /// The rule's `otherConditions` can be imported only if they exempt client networks from the limit.
-    func translateConnectionLimit(fromACL text: String, of line: HAProxyLine, otherConditions: [ConditionExpression])
-        -> RouteModification?
+    func connectionLimits(_ counter: HAProxyCounter, of line: HAProxyLine, when otherConditions: [ConditionExpression])
+        -> [RouteModification]?
     {
-        guard
-            let match = text.wholeMatch(
-                of: #/(?:sc\d?_|src_)conn_(cur|rate)(?:\(([^)]*)\))?\s+(?:-m int )?(gt|ge) (\d+)/#
-            ),
-            let count = Int(match.output.4)
-        else { return nil }
-        let isRate = match.output.1 == "rate"
+        let isRate: Bool = counter.dataType == "conn_rate"
+        let trackers: [HAProxyCounter.Tracker] = counter.trackers(for: section, among: importer.resolvedSections)
         // An HTTP listener can limit the request rate, but not the connection rate.
-        guard let except = Self.exemptNetworks(from: otherConditions), !isRate || section.listenerKind == .tcp else {
-            return nil
-        }
-        var limit = Settings()
-        limit["connections"] = .text("\(match.output.3 == "gt" ? count : count - 1)")
-        if isRate {
-            let table = match.output.2?.split(separator: ",").last.map(String.init) ?? ""
-            let period =
-                ratePeriodsByStickTable[table] ?? ratePeriodsByStickTable[section.name] ?? ratePeriodsByStickTable
-                .values.sorted()
-                .first ?? "10s"
-            limit["per"] = DirectiveValueConverter.haproxyDuration.convert([period]) ?? "10s"
-            limit["key"] = "client_ip"
-        } else if section.listenerKind == .http {
+        guard let except = Self.exemptNetworks(from: otherConditions),
+            isRate ? section.listenerKind == .tcp : counter.dataType == "conn_cur"
+        else { return nil }
+        if section.listenerKind == .http {
             diagnostics.add(
-                .changed,
-                line.text,
-                at: line.position,
+                .unprotected,
+                line.origin,
                 "only connections with an active request count toward this limit in Apus"
             )
         }
-        if !except.isEmpty { limit.append(except, to: ["except"]) }
-        return RouteModification(when: .constant(true), restrictsAccess: true) {
-            $0[isRate ? "rate_limit" : "client_limit"] = .mapping(limit)
+        return trackers.map { tracker in
+            if tracker.key != "src" {
+                diagnostics.add(
+                    .unprotected,
+                    line.origin,
+                    "Apus counts connections by client IP, not by \(tracker.key)"
+                )
+            }
+            let untracked: [Setting]? = condition(of: tracker).flatMap { Self.exemptNetworks(from: [$0]) }
+            if untracked == nil {
+                diagnostics.add(.changed, (tracker.line ?? line).origin, "Apus counts all connections")
+            }
+            var limit: Settings = Settings()
+            limit["connections"] = .text("\(counter.limit)")
+            if isRate { (limit["per"], limit["key"]) = (period(of: counter, tracker, for: line), "client_ip") }
+            for network in except + (untracked ?? []) { limit.append([network], to: ["except"]) }
+            let named: Setting = .mapping(
+                importer.importedConfig.limits.naming(
+                    limit,
+                    counter: isRate ? tracker.table : "\(tracker.table)-open",
+                    origin: line.origin
+                )
+            )
+            return RouteModification(when: .constant(true), restrictsAccess: true) {
+                if isRate { $0.addRateLimit(named) } else { $0.setClientLimit(named, at: line.origin, diagnostics) }
+            }
         }
     }
 
@@ -89,15 +96,39 @@ extension HAProxySection {
 
 extension ImportedConfig.Listener {
     /// Moves connection limits from the steps to the listener, because TCP routes cannot have limits.
-    mutating func hoistConnectionLimits(of steps: [RoutingTreeNode]) {
+    mutating func hoistConnectionLimits(of steps: [RoutingTreeNode], _ diagnostics: ImportDiagnosticCollector) {
         for step in steps {
             switch step {
-            case .group(_, let inner): hoistConnectionLimits(of: inner)
+            case .group(_, let inner): hoistConnectionLimits(of: inner, diagnostics)
             case .route(_, let route):
-                for key in ["rate_limit", "client_limit"] where settings[key] == nil {
-                    if route.settings["\(key).connections"] != nil { settings[key] = route.settings[key] }
+                for limit in route.settings["rate_limit"]?.elements ?? [] where limit.settings["connections"] != nil {
+                    settings.addRateLimit(limit)
+                }
+                if let limit = route.settings["client_limit"], let origin = route.origin {
+                    settings.setClientLimit(limit, at: origin, diagnostics)
                 }
             }
+        }
+    }
+}
+
+extension Settings {
+    /// Keeps the lower of two limits, and reports the other unless it is redundant.
+    fileprivate mutating func setClientLimit(
+        _ limit: Setting,
+        at origin: ImportedRoute.SourceDirective,
+        _ diagnostics: ImportDiagnosticCollector
+    ) {
+        let both: [Settings] = [limit.settings, (self["client_limit"] ?? limit).settings].sorted {
+            Int($0["connections"]?.text ?? "") ?? 0 < Int($1["connections"]?.text ?? "") ?? 0
+        }
+        self["client_limit"] = .mapping(both[0])
+        if ![nil, both[1]["except"]].contains(both[0]["except"]) {
+            diagnostics.add(
+                .unprotected,
+                origin,
+                "only the lowest client_limit applies, so the clients that it exempts have none"
+            )
         }
     }
 }

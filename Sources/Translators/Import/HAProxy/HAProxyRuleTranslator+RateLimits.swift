@@ -4,16 +4,18 @@ extension HAProxyRuleTranslator {
     /// The rate limit of a rule that denies clients with too many requests; nil for other rules.
     func translateRateLimitRule(_ line: HAProxyLine, when: ConditionExpression) -> [RouteModification]? {
         let names = ["deny", "tarpit", "reject", "silent-drop"].map { "http-request \($0)" }
-        guard names.contains(line.keyword) || line.keyword.hasPrefix("tcp-request") else { return nil }
-        let parts = if case .all(let parts) = when { parts } else { [when] }
+        guard names.contains(line.keyword) || line.keyword.hasPrefix("tcp-request") && line.deniesClients else {
+            return nil
+        }
+        let parts = when.conjuncts
         let unknown = parts.compactMap { if case .unknown(let text) = $0 { text } else { nil } }
         let others = parts.filter { if case .unknown = $0 { false } else { true } }
-        guard !unknown.isEmpty, unknown.allSatisfy({ $0.contains(#/^(sc\d?_|src_|table_)/#) }),
+        guard !unknown.isEmpty, unknown.allSatisfy({ $0.contains(#/^(sc\d?_|src_|(src,)?table_)/#) }),
             !ConditionExpression.all(others).hasUnknownCondition
         else {
             return nil
         }
-        let status = line.words.firstIndex(of: "deny_status").flatMap { line.words.dropFirst($0 + 1).first } ?? "403"
+        let status = line.word(after: "deny_status") ?? line.word(after: "status") ?? "403"
         if section.listenerKind == .http, status != "429" {
             diagnostics.add(
                 .changed,
@@ -22,59 +24,134 @@ extension HAProxyRuleTranslator {
                 "in Apus, requests over the limit get 429, not \(status)"
             )
         }
-        if unknown.count == 1,
-            let limit = translateConnectionLimit(fromACL: unknown[0], of: line, otherConditions: others)
-        {
-            return [limit]
-        }
-        guard unknown.count == 1, let rate = rateLimitSetting(forACL: unknown[0]) else {
+        if line.actionArguments.contains(where: { $0.hasSuffix("string") || $0.hasSuffix("file") || $0 == "hdr" }) {
             diagnostics.add(
-                .notImported,
-                line.text,
-                at: line.position,
-                "unsupported limit: set rate_limit or client_limit"
+                .changed,
+                line.origin,
+                "requests over the limit get the built-in page: set error_pages for 429"
             )
-            return []
         }
-        return [
-            RouteModification(when: ConditionExpression.all(others).simplified, restrictsAccess: true) { settings in
-                // A route supports only one rate limit, so keep the stricter one.
-                if let other = settings["rate_limit"], other.requestsPerMillisecond < rate.requestsPerMillisecond {
-                    return
-                }
-                settings["rate_limit"] = rate
+        if unknown.count == 1, let counter = HAProxyCounter(unknown[0]) {
+            if counter.dataType == "http_req_rate", section.listenerKind == .http {
+                return requestLimits(counter, of: line, when: others)
             }
-        ]
+            if let limits = connectionLimits(counter, of: line, when: others) { return limits }
+        }
+        diagnostics.add(.unprotected, line.origin, "unsupported limit: set rate_limit or client_limit")
+        return []
     }
 
-    private func rateLimitSetting(forACL text: String) -> Setting? {
-        guard
-            let match = text.wholeMatch(
-                of: #/(?:sc\d?_|src_)http_req_rate(?:\(([^)]*)\))?\s+(?:-m int )?(gt|ge) (\d+)/#
-            ),
-            let count = Int(match.output.3)
-        else { return nil }
-        let table = match.output.1?.split(separator: ",").last.map(String.init) ?? ""
-        let period =
-            ratePeriodsByStickTable[table] ?? ratePeriodsByStickTable[section.name] ?? ratePeriodsByStickTable.values
-            .sorted().first
-            ?? "10s"
-        let requests = match.output.2 == "gt" ? count : count - 1
-        return [
-            "requests": .text("\(requests)"),
-            "per": DirectiveValueConverter.haproxyDuration.convert([period]) ?? "10s",
-            "key": rateLimitKey(forACL: match.output.0, fetchArgument: match.output.1),
-        ]
+    private func requestLimits(_ counter: HAProxyCounter, of line: HAProxyLine, when others: [ConditionExpression])
+        -> [RouteModification]
+    {
+        var earlier: [FilePosition: [ConditionExpression]] = [:]
+        return counter.trackers(for: section, among: importer.resolvedSections).map { tracker in
+            var limit: Settings = Settings()
+            limit["requests"] = .text("\(counter.limit)")
+            limit["per"] = period(of: counter, tracker, for: line)
+            limit["key"] = limitKey(of: tracker, for: line)
+            let named: Setting = .mapping(
+                importer.importedConfig.limits.naming(
+                    limit,
+                    counter: tracker.table,
+                    variant: tracker.constantKey ?? "",
+                    origin: line.origin
+                )
+            )
+            let tracked: ConditionExpression? = condition(of: tracker)
+            if tracked == nil {
+                diagnostics.add(
+                    .changed,
+                    (tracker.line ?? line).origin,
+                    "the condition has no equivalent, so all requests are counted"
+                )
+            }
+            let counted: [ConditionExpression] = tracked?.conjuncts ?? []
+            if !counts(counted, by: tracker, asMuchAs: others, counter) {
+                let advice: String =
+                    "HAProxy counts other requests than this rule can deny, which Apus cannot: review the routes of this rate_limit"
+                diagnostics.add(.unprotected, line.origin, advice)
+            }
+            // Only the first matching rule tracks a request.
+            let untracked: [ConditionExpression] = earlier[tracker.section.position, default: []].map { .not($0) }
+            if let tracked, counter.needsTracking { earlier[tracker.section.position, default: []].append(tracked) }
+            let when: ConditionExpression = .all(others + counted.filter { !others.contains($0) } + untracked)
+            return RouteModification(
+                when: HAProxyConditionParser.matchingListElements(in: when.simplified),
+                restrictsAccess: true
+            ) { $0.addRateLimit(named) }
+        }
     }
 
-    /// Returns what an imported rate limit counts by, such as the client IP or a header, from HAProxy's matching `track-sc` rule.
-    private func rateLimitKey(forACL aclText: Substring, fetchArgument: Substring?) -> Setting {
-        let number = aclText.firstMatch(of: #/^sc(\d)_/#)?.output.1 ?? fetchArgument?.prefix { $0.isNumber } ?? ""
-        guard !aclText.hasPrefix("src_"),
-            let line = section.lines.first(where: { $0.words.contains("track-sc\(number)") }),
-            let sample = line.words.firstIndex(of: "track-sc\(number)").flatMap({ line.words.dropFirst($0 + 1).first })
-        else { return "client_ip" }
-        let fetch = HAProxySampleFetch(sample)
+    /// Whether the table counts the same requests that the rule can deny, as a `rate_limit` does.
+    private func counts(
+        _ counted: [ConditionExpression],
+        by tracker: HAProxyCounter.Tracker,
+        asMuchAs denied: [ConditionExpression],
+        _ counter: HAProxyCounter
+    ) -> Bool {
+        // A condition on the client selects whole buckets.
+        func requestTests(_ all: [ConditionExpression]) -> Set<ConditionExpression> {
+            Set(
+                all.filter {
+                    tracker.key != "src"
+                        || $0.disjunctiveNormalForm()?.joined().allSatisfy { $0?.subject == .client } != true
+                }
+            )
+        }
+        let (counted, denied): (Set<ConditionExpression>, Set<ConditionExpression>) = (
+            requestTests(counted), requestTests(denied)
+        )
+        func hasLimit(_ other: HAProxySection) -> Bool {
+            other.lines.contains { line in
+                line.words.indices.contains {
+                    line.words[$0].contains(counter.dataType)
+                        && HAProxyCounter(line.words[$0...].prefix { $0 != "}" }.joined(separator: " "))?.limit
+                            == counter.limit
+                }
+            }
+        }
+        let allTrackersLimit: Bool = importer.resolvedSections.allSatisfy { other in
+            !other.lines.contains { $0.trackAction != nil && $0.word(after: "table") ?? other.name == tracker.table }
+                || hasLimit(other)
+                || !other.hasServers
+                    && other.backendNames.allSatisfy { importer.backendSectionsByName[$0].map(hasLimit) ?? false }
+        }
+        return allTrackersLimit && (counter.needsTracking ? denied.isSubset(of: counted) : denied == counted)
+    }
+
+    /// The requests that a tracker counts, or nil if routes cannot select them.
+    func condition(of tracker: HAProxyCounter.Tracker) -> ConditionExpression? {
+        guard let line = tracker.line else { return .constant(true) }
+        let when: ConditionExpression = importer.ruleTranslator(tracker.section).conditionParser.condition(of: line)
+            .simplified
+        let rules: [HAProxyLine] = tracker.section.lines.inEvaluationOrder
+        // A backend's conditions are translated as if they saw all changes of the frontend.
+        let earlier: [HAProxyLine] =
+            tracker.section.position == section.position ? Array(rules.prefix { $0 != line }) : rules
+        return when.hasUnknownCondition
+            || when != .constant(true) && line.dependsOnChanges(by: earlier, in: tracker.section) ? nil : when
+    }
+
+    func period(of counter: HAProxyCounter, _ tracker: HAProxyCounter.Tracker, for line: HAProxyLine) -> Setting {
+        if let period = counter.period(in: tracker.table, among: importer.resolvedSections) { return period }
+        diagnostics.add(
+            .unprotected,
+            line.origin,
+            "no table \(tracker.table) stores \(counter.dataType), so 10s is assumed: set rate_limit.per"
+        )
+        return "10s"
+    }
+
+    /// What a limit counts by, or nil for one bucket.
+    func limitKey(of tracker: HAProxyCounter.Tracker, for line: HAProxyLine) -> Setting? {
+        let fetch: HAProxySampleFetch = HAProxySampleFetch(tracker.key)
+        let origin: ImportedRoute.SourceDirective = (tracker.line ?? line).origin
+        if tracker.constantKey != nil { return nil }
+        if tracker.key == "base32+src" { return "${client_ip} ${host}${path}" }
+        if let attribute = fetch.requestAttribute, attribute != .host, !fetch.converters.isEmpty {
+            diagnostics.add(.unprotected, origin, "keys are case-sensitive, so each spelling has its own limit")
+        }
         switch fetch.requestAttribute {
         case .client: return "client_ip"
         case .path: return "path"
@@ -83,18 +160,7 @@ extension HAProxyRuleTranslator {
         default: break
         }
         if let name = HAProxyFormatTranslator.variableName(of: fetch, mapTranslator) { return .text("${\(name)}") }
-        diagnostics.add(.changed, line.text, at: line.position, "unsupported rate limit key: Apus uses the client IP")
+        diagnostics.add(.unprotected, origin, "unsupported rate limit key: Apus uses the client IP")
         return "client_ip"
-    }
-}
-
-extension Setting {
-    /// The request rate that a limit allows, for comparing limits.
-    fileprivate var requestsPerMillisecond: Double {
-        let count = settings["requests"]?.text.flatMap(Double.init) ?? 0
-        let period =
-            settings["per"]?.text.flatMap { UnitConverter.parseMilliseconds($0, defaultUnitMilliseconds: 1_000) }
-            ?? 1_000
-        return count / Double(max(period, 1))
     }
 }

@@ -5,8 +5,6 @@ struct HAProxyRuleTranslator {
     let section: HAProxySection
     let conditionParser: HAProxyConditionParser
     let diagnostics: ImportDiagnosticCollector
-    /// The period over which each HAProxy stick table measures rates, by section name.
-    let ratePeriodsByStickTable: [String: String]
     /// The users of each `userlist`, by its name.
     let userlistsByName: [String: HAProxyUserlist]
     /// Collects the Apus `maps` entries that are generated for HAProxy format strings.
@@ -54,6 +52,7 @@ struct HAProxyRuleTranslator {
     func routingSteps(followedBy laterSteps: [RoutingTreeNode]) -> [RoutingTreeNode] {
         var steps: [RoutingTreeNode] = []
         var changes: [RouteModification] = []
+        var limits: [RouteModification] = []
         // The conditions of the `allow` rules so far, by rule type. Matching requests skip later rules of that type.
         var allowed: [String: [ConditionExpression]] = [:]
         // Later rules match against the path as rewritten by earlier rules.
@@ -75,12 +74,17 @@ struct HAProxyRuleTranslator {
                 if when.hasUnknownCondition { reportLostAllowRule(line, kind: kind, before: lines[index...]) }
             } else if let limit = translateRateLimitRule(line, when: when) {
                 changes += limit
+                limits += limit.map { RouteModification(when: $0.when, appliesToLocalResponses: true, apply: $0.apply) }
             } else if let passwords = translateBasicAuthRule(line, when: when) {
                 changes += passwords
             } else if let route = localResponse(line) {
                 let widened: ConditionExpression =
                     route.deniesRequests ? HAProxyConditionParser.matchingListElements(in: when) : when
-                steps.append(.route(widened, addingOriginAndDiagnostics(to: route, from: line, when: when)))
+                let step: RoutingTreeNode = .route(
+                    widened,
+                    addingOriginAndDiagnostics(to: route, from: line, when: when)
+                )
+                steps.append(200..<300 ~= route.fixedStatus ?? 0 ? Self.applyingModifications(to: step, limits) : step)
             } else if let rules = translateResponseRule(line, when: when) {
                 changes += rules.map { $0.recordingOverwrite(by: line) }
             } else if let change = translateHeaderOrPathRule(line, when: when) {
@@ -110,14 +114,17 @@ struct HAProxyRuleTranslator {
             }
             line.receipt.consume()
         }
-        changes = enforcingConditionalRuleLimit(on: changes)
         let following = addingCache(to: rewritten.map { laterSteps.map($0.undoingRewrite) } ?? laterSteps)
-        return (steps + following).enumerated().map { index, step in
-            Self.applyingModifications(
-                to: step,
-                index < steps.count ? changes.filter(\.appliesToLocalResponses) : changes
-            )
-        }
+        return applying(enforcingConditionalRuleLimit(on: changes), toResponses: steps, and: following)
+    }
+
+    private func applying(
+        _ changes: [RouteModification],
+        toResponses steps: [RoutingTreeNode],
+        and following: [RoutingTreeNode]
+    ) -> [RoutingTreeNode] {
+        steps.map { Self.applyingModifications(to: $0, changes.filter(\.appliesToLocalResponses)) }
+            + following.map { Self.applyingModifications(to: $0, changes) }
     }
 
     /// Reports an untranslatable `allow` rule if a later rule of its kind now denies the clients that it exempted.

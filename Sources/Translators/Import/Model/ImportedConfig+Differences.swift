@@ -94,9 +94,9 @@ extension ImportedConfig {
                 "response_buffering delays no data, and also covers a pool's locations with proxy_buffering off."
             )
         }
-        if routes.count(where: { $0["rate_limit"] != nil || $0["client_limit"] != nil }) > 1 {
+        if all.contains(where: { $0["rate_limit"] != nil }) {
             diagnostics.addGeneral(
-                "Each route counts its rate_limit and client_limit separately, even if the source shared a counter."
+                "A rate_limit is a token bucket: it refills evenly, does not count rejected requests, and counts OPTIONS separately."
             )
         }
     }

@@ -21,15 +21,14 @@ struct SettingRangeAdjuster {
     ]
     private static let limits: [Limit] =
         [("timeouts.head", .timeout), ("timeouts.body", .timeout)] + declared(poolKeys, in: "pools") + [
-            ("limits.connection_age", .timeout), ("rate_limit.per", .timeout), ("resolver.interval", .timeout),
+            ("limits.connection_age", .timeout), ("resolver.interval", .timeout),
             ("drain.deadline", .timeout), ("cors.max_age", .duration(Route.CORS.maxAgeRange)),
             ("limits.header_size", .size(Listener.Limits.headBytesRange)),
             ("limits.requests_per_connection", .integer(1...Listener.Limits.maxRequestsPerConnection)),
-            ("rate_limit.requests", .integer(RateLimit.requestCountRange)),
-            ("rate_limit.connections", .integer(RateLimit.requestCountRange)),
-            ("rate_limit.burst", .integer(RateLimit.requestCountRange)),
             ("client_limit.connections", .integer(ClientConcurrencyLimit.maxConnectionsRange)),
         ]
+    private static let rateLimits: [Limit] =
+        [("per", .timeout)] + ["requests", "connections", "burst"].map { ($0, .integer(RateLimit.requestCountRange)) }
     private static let backendLimits: [Limit] =
         [("backup", .integer(0...Pool.Backend.maxBackupLevel))] + declared(["max_connections"], in: "pools.backends")
 
@@ -91,12 +90,14 @@ struct SettingRangeAdjuster {
 
     /// Adjusts one section, and returns the comments for the generated file.
     private func adjust(_ settings: inout Settings, to limits: [Limit] = Self.limits, keyPrefix: String) -> [String] {
-        extendRatePeriod(in: &settings, keyPrefix: keyPrefix)
+        adjustRateLimits(in: &settings, keyPrefix: keyPrefix + "rate_limit.")
             + limits.compactMap { key, limit in
                 guard let old = settings[key]?.text, let new = limit.replacement(for: old)?.text else { return nil }
                 settings[key] = .text(new)
+                let admitsMore: Bool =
+                    key == "per" || ["requests", "connections", "client_limit.connections"].contains(key) && new == "1"
                 return diagnostics.add(
-                    .changed,
+                    admitsMore ? .unprotected : .changed,
                     keyPrefix + key,
                     at: position,
                     "\(old) is out of range; Apus uses \(new)"
@@ -104,19 +105,30 @@ struct SettingRangeAdjuster {
             }
     }
 
+    private func adjustRateLimits(in settings: inout Settings, keyPrefix: String) -> [String] {
+        guard var rates = settings["rate_limit"]?.elements.map(\.settings) else { return [] }
+        let comments: [String] = rates.indices.flatMap {
+            extendRatePeriod(in: &rates[$0], keyPrefix: keyPrefix)
+                + adjust(&rates[$0], to: Self.rateLimits, keyPrefix: keyPrefix)
+        }
+        settings["rate_limit"] = rates.count == 1 ? .mapping(rates[0]) : .list(rates.map(Setting.mapping))
+        return comments
+    }
+
     /// Converts a rate limit whose period is below one second to the same rate per second.
     private func extendRatePeriod(in settings: inout Settings, keyPrefix: String) -> [String] {
-        guard let text = settings["rate_limit.per"]?.text,
+        guard let text = settings["per"]?.text,
             let period = UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1), 1..<1_000 ~= period
         else { return [] }
-        settings["rate_limit.per"] = "1s"
-        for key in ["rate_limit.requests", "rate_limit.connections"] {
+        settings["per"] = "1s"
+        for key in ["requests", "connections"] {
+            settings["burst"] = settings["burst"] ?? settings[key]
             settings[key] = settings[key]?.text.flatMap(Int.init).map {
                 .text("\(Int(Int32(clamping: $0)) * 1_000 / period)")
             }
         }
         let advice: String = "\(text) is out of range; Apus allows the same rate over 1s"
-        return [diagnostics.add(.changed, keyPrefix + "rate_limit.per", at: position, advice)]
+        return [diagnostics.add(.changed, keyPrefix + "per", at: position, advice)]
     }
 
     /// Scales weights down if any is too large, and returns a comment if rounding changes their ratios.

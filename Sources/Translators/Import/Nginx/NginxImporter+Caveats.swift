@@ -78,8 +78,6 @@ extension NginxImporter {
         case "upstream" where !directive.descendants.contains { $0.name == "queue" }:
             return directive.descendants.contains { $0.text.contains("max_conns=") && !$0.text.contains("max_conns=0") }
                 ? "if all servers are full, requests wait for queue.timeout and get 503, instead of 502 at once" : nil
-        case "limit_req" where text.contains("burst=") && !text.contains("nodelay"):
-            return "Apus forwards a burst at once, as with nodelay"
         case "limit_req_zone", "limit_conn_zone":
             return first.contains(#/^\$(http_(?!host)|cookie_)\w+$/#)
                 ? "requests without this key are limited by client IP, whereas nginx exempts them" : nil

@@ -137,7 +137,7 @@ extension NginxImporter {
         {
             content.removeFirst()
         }
-        return Self.addingComments(to: steps + content, comments: comments)
+        return Self.addingComments(to: applyingLimits(of: scope, to: steps + content), comments: comments)
     }
 
     /// The named proxy location that `try_files` falls back to, if any.

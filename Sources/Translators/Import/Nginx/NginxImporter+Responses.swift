@@ -44,6 +44,23 @@ extension NginxImporter {
             }
             let isURL: Bool = page.contains(#/^https?:\/\/[^$]*$/#)
             let path: String? = errorPageFile(page, in: scope)
+            if !possible.isEmpty, let inline = inlineErrorPage(page, in: scope),
+                possible.allSatisfy({ $0 >= 400 && !(494...497 ~= $0) })
+            {
+                statuses += codes
+                for code in codes where possible.contains(code) {
+                    settings[["error_pages", "\(code)"]] = inline.page
+                    let newStatus: Int =
+                        directive.newErrorStatus ?? (directive.arguments.contains("=") ? inline.status : code)
+                    settings.changeError(
+                        code,
+                        to: newStatus,
+                        headers: inline.headers,
+                        skipsBackends: isProxied && !intercepts
+                    )
+                }
+                continue
+            }
             if !possible.isEmpty, !isURL && path == nil || possible.contains(where: { $0 < 400 || 494...497 ~= $0 }) {
                 let advice = "unsupported error page: set error_pages to files that end in .html, .json or .txt"
                 // With `=`, the page is the route's actual response.
@@ -66,11 +83,7 @@ extension NginxImporter {
             }
             guard let path else { continue }
             if codes.contains(where: possible.contains) {
-                diagnostics.reportErrorPage(try? environment.readFile(at: path), of: directive.origin)
-                for header in page.hasPrefix("/") ? scope.scope(for: page).peek("add_header") : []
-                where header.arguments.last == "always" && !scope.peek("add_header").map(\.text).contains(header.text) {
-                    reportBehaviorDifference(header, "error pages get only the headers of the route that failed")
-                }
+                reportDifferences(ofErrorPage: directive, file: path, in: scope)
             }
             let isForAll = usual.isSubset(of: codes)
             for code in codes where !isForAll || code < 500 { settings[["error_pages", "\(code)"]] = .text(path) }
@@ -79,6 +92,45 @@ extension NginxImporter {
         if intercepts, !statuses.isEmpty {
             settings.append(statuses.map { .text("\($0)") }, to: ["intercept_errors"])
         }
+    }
+
+    private func reportDifferences(ofErrorPage directive: NginxDirective, file: String, in scope: NginxScope) {
+        let page: String = directive.arguments.last ?? ""
+        diagnostics.reportErrorPage(try? environment.readFile(at: file), of: directive.origin)
+        for header in page.hasPrefix("/") ? scope.scope(for: page).peek("add_header") : []
+        where header.arguments.last == "always" && !scope.peek("add_header").map(\.text).contains(header.text) {
+            reportBehaviorDifference(header, "error pages get only the headers of the route that failed")
+        }
+    }
+
+    /// The response of an error page whose location only returns a text.
+    private func inlineErrorPage(_ uri: String, in scope: NginxScope) -> (
+        page: Setting, status: Int, headers: Settings
+    )? {
+        guard let location = uri.hasPrefix("/") ? scope.location(for: uri) : scope.namedLocation(uri),
+            let block = location.directive.block,
+            block.allSatisfy({ ["return", "default_type", "add_header", "internal"].contains($0.name) }),
+            let response = block.first(where: { $0.name == "return" }), response.arguments.count == 2,
+            let status = Int(response.firstArgument), status / 100 != 3
+        else { return nil }
+        let inner: NginxScope = scope.serverScope.entering(location)
+        guard !response.text.contains("$uri"),
+            let body = NginxVariableTranslator(scope: inner).translateVariables(in: response.arguments[1]),
+            let type = contentType(in: inner, location)
+        else { return nil }
+        var headers: Settings = Settings()
+        for header in block
+        where header.name == "add_header" && header.arguments.count == 3
+            && header.firstArgument.lowercased() != "content-type"
+        {
+            if header.text.contains("$") {
+                reportBehaviorDifference(header, "error pages get no headers with variables from their own location")
+            } else {
+                headers[[header.firstArgument]] = .text(header.arguments[1])
+            }
+        }
+        diagnostics.reportErrorPage(nil, of: response.origin)
+        return (["body": .text(body), "type": type], status, headers)
     }
 
     /// The steps for a fixed error response, which `error_page` may hand to a named location.

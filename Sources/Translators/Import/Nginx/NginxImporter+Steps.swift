@@ -207,7 +207,7 @@ extension NginxImporter {
         return route
     }
 
-    private func contentType(in scope: NginxScope, _ location: NginxLocation?) -> Setting? {
+    func contentType(in scope: NginxScope, _ location: NginxLocation?) -> Setting? {
         let own = scope.allDirectives("add_header").last { $0.firstArgument.lowercased() == "content-type" }
         let type =
             own?.arguments.dropFirst().first ?? location.flatMap { mediaType(of: $0, in: scope) }

@@ -54,7 +54,8 @@ struct ArgumentSyntax {
             + "backlog= fastopen= rcvbuf= sndbuf= so_keepalive=",
         "server": "1 weight= max_conns= backup down drain max_fails= fail_timeout= slow_start= service= resolve",
         "rewrite": "2 last break redirect permanent", "add_header": "2 always", "access_log": "2 buffer= flush=",
-        "limit_req": "0 zone= burst= nodelay", "limit_req_zone": "1 zone= rate= sync", "limit_conn_zone": "1 zone=",
+        "limit_req": "0 zone= burst= delay= nodelay", "limit_req_zone": "1 zone= rate= sync",
+        "limit_conn_zone": "1 zone=",
         "ssl_protocols, proxy_ssl_protocols": "0 TLSv1.2 TLSv1.3", "ssl_verify_client": "0 on off optional",
         "proxy_next_upstream, grpc_next_upstream": "0 on off error timeout non_idempotent "
             + "http_403 http_404 http_429 http_500 http_502 http_503 http_504",
@@ -81,7 +82,8 @@ struct ArgumentSyntax {
         "http-* set-var, http-* set-src, http-* use-service, http-* cache-use, http-* cache-store": "1 \(condition)",
         "reqrep, reqirep, http-* replace-path, http-* replace-pathq, http-* replace-uri": "2 \(condition)",
         "http-* del-header": "1 -m:1 \(condition)", "http-* auth": "0 realm:1 \(condition)",
-        "http-* track-sc0, http-* track-sc1, http-* track-sc2, stick on, stick match, stick store-request": "1 table:1",
+        "http-* track-sc0, http-* track-sc1, http-* track-sc2": "1 table:1 \(condition)",
+        "stick store-response, stick on, stick match, stick store-request": "1 table:1",
         "redirect, http-* redirect": "0 location:1 prefix:1 scheme:1 code:1 drop-query append-slash ignore-empty "
             + "set-cookie:1 clear-cookie:1 \(condition)",
         "http-* deny, http-* tarpit, http-* return": "0 status:1 deny_status:1 content-type:1 string:1 lf-string:1 "
