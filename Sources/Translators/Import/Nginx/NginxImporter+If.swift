@@ -19,7 +19,7 @@ extension NginxImporter {
         }
         let block = directive.block ?? []
         let when =
-            evaluateFileTest(directive, in: scope)
+            translateFileTest(directive, in: scope)
             ?? NginxConditionTranslator.translateIfCondition(directive, in: scope)
         var inner = scope.entering(block)
         let comments = reportUnsupportedDirectives(block)
@@ -163,24 +163,34 @@ extension NginxImporter {
         return steps
     }
 
-    /// Evaluates a file test such as `-f`.
+    /// Translates a file test such as `-f`.
     ///
     /// Returns nil for other conditions, and if assuming that the file is missing would expose it.
-    private func evaluateFileTest(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression? {
+    private func translateFileTest(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression? {
         guard let words = NginxConditionTranslator.conditionTokens(of: directive), words.count == 2,
             words[0].contains(#/^!?-[fdex]$/#), !directive.deniesExistingFiles
         else {
             return nil
         }
-        let root = scope.lastDirective("root").map { resolvePath($0.firstArgument) } ?? ""
+        let root =
+            scope.lastDirective("root").map { RouteMatchBuilder.withoutTrailingSlash(resolvePath($0.firstArgument)) }
+            ?? "$document_root"
         let file = scope.uniqueExpansion(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
         let dependsOnRequest = file.contains("$")
         if dependsOnRequest, !words[0].hasPrefix("!"), file.contains("remote_addr") { return nil }
+        if !dependsOnRequest, file.hasPrefix("/"), !words[0].hasSuffix("x") {
+            let exists: ConditionExpression = .condition(.fileExists(file), [.anything])
+            return words[0].hasPrefix("!") ? .not(exists) : exists
+        }
         let advice =
             dependsOnRequest
             ? "file tests are not supported: the file is assumed to be missing"
             : "the file test is evaluated once, at import: add a route manually if the file is created"
-        diagnostics.add(.changed, directive.text, at: directive.position, advice)
+        reportBehaviorDifference(
+            directive,
+            advice,
+            losesProtection: directive.hasProtection && !(dependsOnRequest && words[0].hasPrefix("!"))
+        )
         let exists = !dependsOnRequest && (try? environment.readFile(at: file)) != nil
         return .constant(exists != words[0].hasPrefix("!"))
     }

@@ -80,6 +80,7 @@ extension NginxImporter {
     /// Returns the routing steps for the requests that a location handles itself, given the scope inside it.
     func handlerSteps(of location: NginxLocation, in scope: NginxScope) -> [RoutingTreeNode] {
         guard location.kind == .named || !scope.isOn("internal") else { return [notFoundStep(in: scope)] }
+        if let steps = storedPageSteps(of: location, in: scope) { return steps }
         let block: [NginxDirective] = location.directive.block ?? []
         var scope: NginxScope = scope
         let (steps, isOver): ([RoutingTreeNode], Bool) = rewritePhaseSteps(block, in: &scope, location: location)

@@ -41,6 +41,75 @@ extension NginxImporter {
         return (paths, .notImplemented(diagnostics.add(.returns501, directive.text, at: directive.position, advice)))
     }
 
+    /// The steps for a location that uses `if (-f …)` to serve stored pages, and proxies all other requests.
+    ///
+    /// Returns nil for other locations.
+    func storedPageSteps(of location: NginxLocation, in scope: NginxScope) -> [RoutingTreeNode]? {
+        let block: [NginxDirective] = location.directive.block ?? []
+        let tests: [NginxDirective] = block.filter {
+            $0.name == "if" && storedPagePath(testedBy: $0, of: location, in: scope) != nil
+        }
+        let missing: NginxDirective? = block.first {
+            let words: [String] = NginxConditionTranslator.conditionTokens(of: $0) ?? []
+            return words.first == "!-f" && Self.variablesForRequestedFilePath.contains(words.last ?? "")
+                && Self.hasContentHandler($0.block ?? [])
+        }
+        guard let first = tests.first, location.isProxied == (missing == nil), scope.tryFilesDirective == nil,
+            scope.limitExceptDirective == nil
+        else { return nil }
+        var paths: [String] = tests.compactMap { storedPagePath(testedBy: $0, of: location, in: scope) }
+        if missing != nil, !paths.contains("$uri") { paths.append("$uri") }
+        var scope: NginxScope = scope
+        let others = rewritePhaseSteps(
+            block.filter { !tests.contains($0) && $0 != missing },
+            in: &scope,
+            location: location
+        )
+        let proxy: [RoutingTreeNode] = contentSteps(
+            of: missing?.block ?? block,
+            in: scope.entering(missing?.block ?? []),
+            location: location
+        )
+        let tried: NginxDirective = NginxDirective(
+            name: "try_files",
+            arguments: paths + ["@next"],
+            position: first.position
+        )
+        guard !others.isOver,
+            let files = staticFileSteps(in: scope.entering([tried]), location: location, fallbackSteps: proxy)
+        else { return nil }
+        return others.steps + files
+    }
+
+    /// The path, built from `$uri`, of the file that an `if` tests and then serves.
+    private func storedPagePath(testedBy test: NginxDirective, of location: NginxLocation, in scope: NginxScope)
+        -> String?
+    {
+        func normalized(_ text: String) -> String {
+            text.filter { !"{}".contains($0) }.replacing("/$uri", with: "$uri")
+        }
+        guard let words = NginxConditionTranslator.conditionTokens(of: test), words.count == 2, words[0] == "-f",
+            let root = NginxDocumentRoot(scope, environment), let action = test.block?.first,
+            test.descendants.dropFirst().allSatisfy({ $0.name == "break" })
+        else { return nil }
+        var path: String = "$uri"
+        if action.name != "break" {
+            guard action.name == "rewrite", action.arguments.count > 1, !action.isRedirect else { return nil }
+            let rewrite: SimplifiedPathRewrite = SimplifiedPathRewrite(action.firstArgument, action.arguments[1])
+            guard rewrite.condition == .constant(true) else { return nil }
+            path = normalized(rewrite.targetPath)
+        }
+        let file: String = normalized(words[1]).replacing("$request_filename", with: "$document_root$uri").replacing(
+            "$document_root",
+            with: root.path
+        )
+        guard file == root.path + path, path.contains("$uri"), path.count(where: { $0 == "$" }) == 1 else { return nil }
+        // After `break`, the location's own handler runs. Otherwise another location serves the file.
+        let stays: Bool = action.arguments.last != "last" && test.descendants.contains { $0.text.hasSuffix("break") }
+        return (stays ? !location.isProxied : fallbackPaths(for: path, in: root, scope: scope) != nil && path != "$uri")
+            ? path : nil
+    }
+
     /// Returns 501 steps for directories with a protected index file, if Apus sends all requests to the fallback.
     func stepsProtectingIndexFiles(ofSkipped tryFiles: NginxDirective, in scope: NginxScope, location: NginxLocation?)
         -> [RoutingTreeNode]
