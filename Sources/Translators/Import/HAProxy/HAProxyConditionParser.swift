@@ -16,7 +16,11 @@ struct HAProxyConditionParser {
     /// Whether the section is in TCP mode.
     private let isTCPMode: Bool
     /// The names by which `nbsrv` refers to the section and to the backends that it routes to.
-    private var targetBackends: Set<String>
+    private let targetBackends: Set<String>
+    /// Returns the pool of a backend if `pools_down` can test it for the current rule.
+    var monitoredPool: (String) -> String? = { _ in nil }
+    /// Whether the section computes a backend's name from the SNI name, so that its rules must test that name too.
+    private let routesBySNI: Bool
 
     init(
         _ section: HAProxySection,
@@ -29,11 +33,9 @@ struct HAProxyConditionParser {
         self.readPatternFile = readPatternFile
         sectionPosition = section.position
         isTCPMode = section.listenerKind == .tcp
-        targetBackends = ["", section.name]
+        targetBackends = section.backendNames.union(["", section.name])
+        routesBySNI = targetBackends.contains { $0.contains("%[ssl_fc_sni") }
         for line in section.lines {
-            if ["use_backend", "default_backend"].contains(line.keyword) {
-                targetBackends.formUnion(line.arguments.prefix(1))
-            }
             if line.keyword == "acl", let name = line.arguments.first {
                 aclDefinitionsByName[name, default: []].append(Array(line.arguments.dropFirst()))
             }
@@ -167,19 +169,24 @@ struct HAProxyConditionParser {
         case "ssl_c_used", "ssl_fc_has_crt":
             let isUsed = ConditionExpression.condition(.header("x-forwarded-client-cert"), [.anything])
             return isFalse ? .not(isUsed) : isUsed
-        case "nbsrv", "srv_is_up": return conditionAssumingServersUp(for: fetch, aclValues: values)
+        case "nbsrv", "srv_is_up": return serverStateCondition(for: fetch, aclValues: values)
         default: return nil
         }
     }
 
-    /// Evaluates `nbsrv` or `srv_is_up`, assuming that the servers are up.
+    /// Translates `nbsrv` or `srv_is_up` into a test for an outage, or else assumes that the servers are up.
     ///
     /// In TCP mode, the condition may elect a writer. It is unknown unless it only tests whether a target has any server.
-    private func conditionAssumingServersUp(for fetch: HAProxySampleFetch, aclValues values: [String])
+    private func serverStateCondition(for fetch: HAProxySampleFetch, aclValues values: [String])
         -> ConditionExpression
     {
         let testsForOutage: Bool = ["0", "eq 0", "le 0", "lt 1", "gt 0", "ge 1"].contains(values.joined(separator: " "))
         if isTCPMode, !(testsForOutage && targetBackends.contains(fetch.argument)) { return .unknown(fetch.name) }
+        let wantsFew =
+            ["lt", "le"].contains(values.first) || values.last == "0" && !["gt", "ge"].contains(values.first)
+        if fetch.name == "nbsrv", testsForOutage, let pool = monitoredPool(fetch.argument) {
+            return .condition(RequestCondition(subject: .poolDown(pool), patterns: [.anything], isNegated: !wantsFew))
+        }
         let advice = "the condition assumes that backends are up; for failover, add backends with backup: true"
         diagnostics.add(
             .changed,
@@ -187,8 +194,6 @@ struct HAProxyConditionParser {
             at: sectionPosition,
             advice
         )
-        let wantsFew =
-            ["lt", "le"].contains(values.first) || values.last == "0" && !["gt", "ge"].contains(values.first)
         return .constant(!wantsFew)
     }
 
@@ -236,7 +241,7 @@ struct HAProxyConditionParser {
         }
         var known = fetch.requestAttribute
         // In HTTP mode, translate a test of the SNI name into a test of the Host header, which normally has the same name.
-        if known == .serverName, !isTCPMode { known = .host }
+        if known == .serverName, !isTCPMode { known = routesBySNI ? .map(mapTranslator.serverNameMap) : .host }
         // These HAProxy sample fetches include the query string, so only a prefix match can be translated to a path
         // match.
         if HAProxyFormatTranslator.fetchesIncludingQuery.contains(fetch.name),

@@ -6,13 +6,22 @@ extension HAProxyImporter {
     /// The backends that a line can select, each with its condition.
     ///
     /// `fallback`: The steps for requests whose computed name matches no backend.
-    func selectableBackends(for line: HAProxyLine, fallbackSteps fallback: [RoutingTreeNode]) -> [(
+    func selectableBackends(for line: HAProxyLine, isHTTP: Bool, fallbackSteps fallback: [RoutingTreeNode]) -> [(
         ConditionExpression, [RoutingTreeNode]
     )] {
         guard let name = line.arguments.first else { return [] }
         guard name.contains("%[") else { return [(.constant(true), routingSteps(toBackend: name, line))] }
-        if let found = routeSelectingPoolByMap(backendExpression: name, line)
-            ?? routeWithTemplatedPoolName(backendExpression: name, line)
+        let serverName: RequestCondition.Subject = isHTTP ? .map(mapTranslator.serverNameMap) : .serverName
+        if let parts = name.wholeMatch(of: #/([^%]*)%\[(?:ssl_fc|req[._]ssl)_sni(?:,lower)?\]([^%]*)/#)?.output {
+            return backendSectionsByName.keys.sorted().compactMap { backend in
+                let host: Substring = backend.dropFirst(parts.1.count).dropLast(parts.2.count)
+                guard backend == "\(parts.1)\(host)\(parts.2)", !host.isEmpty else { return nil }
+                return (.condition(serverName, [.exact(String(host))]), routingSteps(toBackend: backend, line))
+            } + [(.constant(true), fallback)]
+        }
+        if isHTTP || !name.contains("_sni"),
+            let found = routeSelectingPoolByMap(backendExpression: name, line)
+                ?? routeWithTemplatedPoolName(backendExpression: name, line)
         {
             return [found, (.constant(true), fallback)]
         }
@@ -42,7 +51,7 @@ extension HAProxyImporter {
             guard words.count == 2 else { return nil }
             var patterns = [StringMatchPattern(kind: match.3.flatMap { kinds[$0] } ?? .exact, text: words[0])]
             if match.3 == "dom" { patterns.append(StringMatchPattern(kind: .suffix, text: "." + words[0])) }
-            return (.condition(subject, patterns), backendSteps(words[1]))
+            return (.condition(subject == .serverName ? serverName : subject, patterns), backendSteps(words[1]))
         }
         return routes + [(.constant(true), match.5.map { backendSteps($0) } ?? fallback)]
     }

@@ -154,30 +154,13 @@ extension HAProxyImporter {
 
     private func routingSteps(of section: HAProxySection) -> [RoutingTreeNode] {
         let rules = ruleTranslator(section)
-        let others = defaultBackendSteps(section)
-        var routing: [RoutingTreeNode] = []
-        for line in section.allLines(withKeyword: "use_backend") {
-            let when = rules.conditionParser.condition(of: line)
-            guard !when.hasUnknownCondition else {
-                // The `use_backend` condition cannot be translated, so respond with 501 rather than send its requests to the wrong backend.
-                let advice = "the condition has no equivalent in Apus: add a 'match' to the route"
-                let severity: ImportDiagnostic.Severity = section.listenerKind == .tcp ? .denied : .returns501
-                routing.append(
-                    .route(when, .notImplemented(diagnostics.add(severity, line.text, at: line.position, advice)))
-                )
-                continue
-            }
-            routing += selectableBackends(for: line, fallbackSteps: others).map { .group(.all([when, $0]), $1) }
-        }
-        routing += others
+        let routing: [RoutingTreeNode] = rules.backendSteps(default: defaultBackendSteps(section))
         var steps = rules.routingSteps(followedBy: statsPageSteps(of: section) + routing)
         if let monitor = section.lastLine(withKeyword: "monitor-net"), let network = monitor.arguments.first {
             let client = ConditionExpression.condition(.client, [.exact(CIDRNotation.clearingHostBits(network))])
             steps.insert(.route(client, .responding(withStatus: 200)), at: 0)
         }
-        if let monitor = section.lastLine(withKeyword: "monitor-uri"), let path = monitor.arguments.first {
-            steps.insert(.route(.condition(.path, [.exact(path)]), .responding(withStatus: 200)), at: 0)
-        }
+        steps = rules.monitorSteps() + steps
         return section.listenerKind == .http ? applyingErrorHeads(in: section.lines, to: steps) : steps
     }
 

@@ -18,6 +18,11 @@ final class HAProxyMapTranslator {
         self.fileExists = fileExists
     }
 
+    /// The name of a map that yields the SNI name, which HTTP routes cannot match directly.
+    var serverNameMap: String {
+        generatedMaps.registerMap(key: "${tls:sni}", matching: "^(.+)$", value: "${1}", preferredName: "sni")
+    }
+
     /// A parsed `map` converter.
     private struct MapConverter {
         /// The match method, such as `str` or `beg`.

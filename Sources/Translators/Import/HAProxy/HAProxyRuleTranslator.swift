@@ -57,14 +57,16 @@ struct HAProxyRuleTranslator {
         var allowed: [String: [ConditionExpression]] = [:]
         // Later rules match against the path as rewritten by earlier rules.
         var rewritten: ConditionalPathRewrite?
-        let lines = section.lines.inEvaluationOrder.filter { !["acl", "use-server"].contains($0.keyword) }
+        let lines = section.lines.inEvaluationOrder.filter {
+            !["acl", "use-server", "use_backend", "monitor"].contains($0.keyword)
+        }
         let hasTooManyRewrites = lines.count(where: rewritesPathConditionally) > Self.maxConditionalRulesPerRoute
         for (index, line) in lines.enumerated() {
             let isTCP = line.keyword.hasPrefix("tcp-request")
             // HAProxy's `http-request allow` skips only later `http-request` rules, not `http-response` or `redirect`
             // lines, so track it per rule type.
             let kind = isTCP ? line.keyword : line.words[0]
-            let own = requiringRedirectTarget(conditionParser.condition(of: line), of: line)
+            let own = requiringRedirectTarget(condition(ofRule: line), of: line)
             let when = ConditionExpression.all(
                 [rewritten?.undoingRewrite(in: own) ?? own] + allowed[kind, default: []].map { .not($0) }
             )

@@ -61,7 +61,8 @@ struct ArgumentSyntax {
             + "http_403 http_404 http_429 http_500 http_502 http_503 http_504",
         "health_check": "0 interval= fails= passes= port= uri= match= udp", "resolver": "0 * valid= ipv6=",
         "hash": "1 consistent", "random": "0 two least_conn least_time=", "queue": "1 timeout=",
-        "sticky": "2 expires= domain= path= samesite= httponly secure", "auth_jwt": "1 token=",
+        "sticky": "2 create= lookup= zone= timeout= header sync expires= domain= path= samesite= httponly secure",
+        "auth_jwt": "1 token=",
         "gzip_static, zstd_static": "0 on off",
     ])
 
@@ -69,7 +70,7 @@ struct ArgumentSyntax {
     ///
     /// The options of `bind` and `server` lines have their own tables.
     static let haproxy: [String: Self] = table([
-        "acl, bind, server, default-server, server-template, source, compression type, option httpchk": "*",
+        "acl, bind, server, default-server, server-template, source, compression type, option httpchk, log-format": "*",
         "tcp-request connection, tcp-request session, tcp-request content, http-check expect, tcp-check expect": "*",
         "http-* set-header, http-* add-header, http-* replace-header, http-* replace-value": "*",
         "errorfile, errorloc, errorloc302, errorloc303, option smtpchk, no": "2", "errorfiles": "1 #",
@@ -77,7 +78,7 @@ struct ArgumentSyntax {
         "option httplog, option tcplog, option tcp-check, option redis-check, option ldap-check, stats enable": "0",
         "option allbackups, option abortonclose, option http-buffer-request, option external-check": "0",
         "block, http-* allow, http-* reject, http-* silent-drop, http-* del-query": "0 \(condition)",
-        "use_backend, use-server, reqadd, rspadd, reqdel, reqidel, rspdel, rspidel": "1 \(condition)",
+        "monitor, use_backend, use-server, reqadd, rspadd, reqdel, reqidel, rspdel, rspidel": "1 \(condition)",
         "http-* set-path, http-* set-pathq, http-* set-uri, http-* set-query, http-* set-status": "1 \(condition)",
         "http-* set-var, http-* set-src, http-* use-service, http-* cache-use, http-* cache-store": "1 \(condition)",
         "reqrep, reqirep, http-* replace-path, http-* replace-pathq, http-* replace-uri": "2 \(condition)",
