@@ -9,6 +9,9 @@ enum HAProxyFormatTranslator {
         "unique-id": "request_id", "ssl_c_s_dn": "certificate_subject", "uuid": "request_id", "hdr(host)": "host",
         "req.hdr(host)": "host", "ci": "client_ip", "cp": "client_port", "fp": "port", "ID": "request_id",
         "HP": "path", "HPO": "path", "HU": "path",
+        "method": "request:method", "capture.req.method": "request:method", "HM": "request:method",
+        "ssl_fc_protocol": "tls:version", "sslv": "tls:version",
+        "ssl_fc_sni": "tls:sni", "hostname": "node:name", "H": "node:name",
     ]
     /// HAProxy sample fetches whose value includes both the path and the query.
     static let fetchesIncludingQuery: Set = ["url", "pathq", "capture.req.uri", "HU"]
@@ -24,8 +27,13 @@ enum HAProxyFormatTranslator {
     ///
     /// `mapTranslator`: Collects any generated maps.
     static func translateFormatString(_ text: String, using mapTranslator: HAProxyMapTranslator) -> String? {
+        replacingFetches(in: text) { translateFetch(HAProxySampleFetch($0), mapTranslator) }
+    }
+
+    /// Replaces each `%alias` and `%[fetch]`, or returns nil if `translate` does.
+    static func replacingFetches(in text: String, with translate: (String) -> String?) -> String? {
         var written = ""
-        var rest = text[...]
+        var rest = text.replacing("%Ts.%ms", with: "${time:unix}")[...]
         while let match = rest.firstMatch(
             of: #/%(?:(%)|(?:\{([^}]*)\})?(?:\[((?:[^\[\]]|\[[^\]]*\])*)\]|([a-zA-Z]+)))/#
         ) {
@@ -33,8 +41,7 @@ enum HAProxyFormatTranslator {
             let output = match.output
             if output.1 != nil {
                 written += "%"
-            } else if let value = translateFetch(HAProxySampleFetch(String(output.3 ?? output.4 ?? "")), mapTranslator)
-            {
+            } else if let value = translate(String(output.3 ?? output.4 ?? "")) {
                 let isQuoted = output.2?.contains("+Q") ?? false
                 written += isQuoted ? "\"\(value)\"" : value
             } else {
@@ -46,7 +53,7 @@ enum HAProxyFormatTranslator {
     }
 
     /// Translates an HAProxy sample fetch into an Apus `${}` variable or a constant, or nil if it is unsupported.
-    private static func translateFetch(_ fetch: HAProxySampleFetch, _ maps: HAProxyMapTranslator) -> String? {
+    static func translateFetch(_ fetch: HAProxySampleFetch, _ maps: HAProxyMapTranslator) -> String? {
         if fetch.converters.isEmpty {
             switch fetch.name {
             case "str": return fetch.argument
@@ -88,6 +95,8 @@ enum HAProxyFormatTranslator {
         -> String?
     {
         switch fetch.name {
+        case "req.ver", "req_ver": return generatedMaps.httpVersionMapName(prefix: "")
+        case "HV", "capture.req.ver": return generatedMaps.httpVersionMapName(prefix: "HTTP/")
         case "ssl_fc":
             return generatedMaps.registerMap(
                 key: "${scheme}",

@@ -89,6 +89,7 @@ final class HAProxyImporter {
         }
         for section in sections where section.kind == "cache" { reportCacheLines(of: section) }
         readGlobalSettings(sections)
+        readLogFormat(sections)
         importedConfig.reportMatchDifferences(diagnostics, sourceProxyName: "HAProxy")
         let headerFetch = #/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#
         if sections.flatMap(\.lines).contains(where: { $0.text.contains("hdr") && $0.text.contains(headerFetch) }) {

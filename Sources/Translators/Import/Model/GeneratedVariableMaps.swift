@@ -12,6 +12,14 @@ final class GeneratedVariableMaps {
         return name
     }
 
+    /// The name of a map that yields the HTTP version as other proxies write it: `2.0` rather than `2`.
+    func httpVersionMapName(prefix: String) -> String {
+        let map: Setting = [
+            "key": "${request:protocol}", "regex": [#"/(\d)$"#: "\(prefix)${1}.0", "/(.+)": "\(prefix)${1}"],
+        ]
+        return registerMap(map.settings, preferredName: "http-version")
+    }
+
     /// The name of a map that yields `value` if `key` matches the regex, and otherwise the default or nothing.
     ///
     /// `key` and `value` are templates. In `value`, `${1}` is the first capture group.

@@ -2,10 +2,10 @@ import ApusConfiguration
 
 // Reports the cases in which a directive that is otherwise imported exactly, or is unneeded, behaves differently.
 extension NginxImporter {
-    /// Log variables that Apus lacks or measures differently.
-    private static let approximateLogVariables: Set<String> = NginxVariableTranslator.alwaysEmptyVariables.union([
-        "bytes_sent", "request_length", "upstream_status", "upstream_response_time",
-    ])
+    /// Log variables that Apus measures differently.
+    private static let approximateLogVariables: Set<String> = [
+        "bytes_sent", "request_length", "upstream_status", "upstream_response_time", "server_name",
+    ]
 
     func reportCaveats(in main: [NginxDirective]) {
         let all: [NginxDirective] = main + main.flatMap(\.descendants)
@@ -52,7 +52,7 @@ extension NginxImporter {
             let names: [String] = NginxBuiltinVariables.variables(in: text).map(\.name).filter(
                 approximateLogVariables.contains
             )
-            return names.isEmpty ? nil : "Apus logs - or a similar value for \(names.joined(separator: ", "))"
+            return names.isEmpty ? nil : "Apus logs a similar value for \(names.joined(separator: ", "))"
         case "proxy_set_header" where text.contains("$proxy_add_x") && first.lowercased() != "x-forwarded-for":
             return "this header gets only the client IP, not the list of proxies"
         case "map" where first == "$request_uri" && !directive.descendants.contains { $0.name.contains("?") }:

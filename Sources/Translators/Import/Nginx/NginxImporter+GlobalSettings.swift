@@ -15,7 +15,7 @@ extension NginxImporter {
         }
         let logs: [NginxDirective] = all.filter { $0.name == "access_log" && $0.firstArgument != "off" }
         guard let log = logs.first else { return }
-        for other in logs where other.firstArgument != log.firstArgument {
+        for other in logs where other.arguments.prefix(2) != log.arguments.prefix(2) {
             diagnostics.add(.changed, other.text, at: other.position, "in Apus, all listeners share one access log")
         }
         let name = log.firstArgument.split(separator: "/").last.map(String.init) ?? "access.log"
@@ -50,19 +50,11 @@ extension NginxImporter {
             return "combined"
         }
         let parts = format.arguments.dropFirst().filter { !$0.hasPrefix("escape=") }
-        guard
-            let template = NginxVariableTranslator(scope: scope).translateVariables(
-                in: parts.joined(),
-                isForAccessLog: true
-            )
-        else {
-            diagnostics.add(
-                .notImported,
-                "log_format \(name)",
-                at: format.position,
-                "unsupported log_format: set log.access.format; the json format includes every log field"
-            )
-            return "json"
+        let (template, unsupported): (String, [String]) = NginxVariableTranslator(scope: scope).translateLogFormat(
+            parts.joined()
+        )
+        if !unsupported.isEmpty {
+            reportBehaviorDifference(format, "Apus logs - for \(unsupported.joined(separator: ", "))")
         }
         return template == combined ? "combined" : .text(template)
     }

@@ -24,21 +24,47 @@ struct NginxVariableTranslator {
         "upstream_response_time": "answered_s", "upstream_connect_time": "sent_s",
         "upstream_header_time": "answered_s", "ssl_protocol": "tls_version",
         "http_user_agent": "user_agent", "http_referer": "referer", "upstream_status": "status",
-        "remote_user": "user", "upstream_cache_status": "cache",
+        "remote_user": "user", "upstream_cache_status": "cache", "server_name": "host",
+        "content_type": "header:content-type", "content_length": "header:content-length",
     ]
-    /// The nginx variables without an Apus equivalent that are written as `-` in an imported access log format.
-    static let alwaysEmptyVariables: Set = ["connection", "connection_requests", "msec", "pipe", "gzip_ratio"]
+    /// The nginx variables whose equivalents Kubernetes objects cannot use.
+    private static let fileOnlyVariablesByNginxName: [String: String] = [
+        "request_method": "request:method", "ssl_protocol": "tls:version", "ssl_server_name": "tls:sni",
+        "hostname": "node:name", "msec": "time:unix",
+    ]
+
+    /// Converts a log format, and returns the unsupported variables, which become `-`.
+    func translateLogFormat(_ text: String) -> (format: String, unsupported: [String]) {
+        var (format, unsupported): (String, [String]) = ("", [])
+        var rest: Substring = text[...]
+        for (name, range) in NginxBuiltinVariables.variables(in: text) {
+            let value: String? =
+                Self.logVariable(named: name).map { "${\($0)}" } ?? translateVariables(in: String(text[range]))
+            if value == nil { unsupported.append("$" + name) }
+            format += rest[..<range.lowerBound] + (value ?? "-")
+            rest = rest[range.upperBound...]
+        }
+        return (format + rest, unsupported)
+    }
+
+    private static func logVariable(named name: String) -> String? {
+        for (prefix, kind) in [("sent_http_", "response_header:"), ("upstream_http_", "backend_header:")]
+        where name.hasPrefix(prefix) {
+            return kind + name.dropFirst(prefix.count).lowercased().replacing("_", with: "-")
+        }
+        return logVariablesByNginxName[name]
+    }
 
     /// Converts nginx variables to Apus variables.
     ///
     /// Returns nil if one is unsupported.
-    func translateVariables(in text: String, isForAccessLog: Bool = false) -> String? {
+    func translateVariables(in text: String) -> String? {
         guard let text = scope.uniqueExpansion(text, keepsMapVariables: true) else { return nil }
         var written = ""
         var rest = text[...]
         for (variable, range) in NginxBuiltinVariables.variables(in: text) {
             written += rest[..<range.lowerBound]
-            guard let value = translateVariable(named: variable, isForAccessLog: isForAccessLog) else { return nil }
+            guard let value = translateVariable(named: variable) else { return nil }
             written += value
             rest = rest[range.upperBound...]
         }
@@ -49,13 +75,16 @@ struct NginxVariableTranslator {
     func hashKeyTemplate(_ text: String) -> String? {
         // Approximate the raw request URI with the path and query.
         let text = text.replacing(#/\$\{?request_uri\}?/#) { _ in "$uri?$args" }
-        return translateVariables(in: text).flatMap { $0.contains("${") && !$0.contains("${request_id}") ? $0 : nil }
+        return translateVariables(in: text).flatMap {
+            $0.contains("${") && !$0.contains("${request_id}") && !$0.contains("${time:") ? $0 : nil
+        }
     }
 
-    private func translateVariable(named variable: String, isForAccessLog: Bool) -> String? {
+    private func translateVariable(named variable: String) -> String? {
         if scope.isPeerAddress(variable) { return nil }
-        if isForAccessLog, let name = Self.logVariablesByNginxName[variable] { return "${\(name)}" }
-        if isForAccessLog, Self.alwaysEmptyVariables.contains(variable) { return "-" }
+        if !scope.enclosingBlocks.isEmpty, let name = Self.fileOnlyVariablesByNginxName[variable] {
+            return "${\(name)}"
+        }
         if let name = Self.routeVariablesByNginxName[variable] { return "${\(name)}" }
         if variable == "server_name" {
             return scope.allDirectives("server_name").first.map { $0.firstArgument.trimmingPrefix(".").lowercased() }
@@ -95,6 +124,8 @@ struct NginxVariableTranslator {
                 generatedMaps.registerMap(key: "${query}", matching: ".", value: "?", preferredName: "is-args")
             case "https":
                 generatedMaps.registerMap(key: "${scheme}", matching: "^https$", value: "on", preferredName: "https")
+            case "server_protocol" where !scope.enclosingBlocks.isEmpty:
+                generatedMaps.httpVersionMapName(prefix: "HTTP/")
             case "ssl_client_verify": generatedMaps.clientCertificateStatusMapName
             default: nil
             }

@@ -68,7 +68,6 @@ extension HAProxyKeywordTable {
         ),
         "lua-load": .notImported(scriptingAdvice), "lua-load-per-thread": .notImported(scriptingAdvice),
         "lua-prepend-path": .notImported(scriptingAdvice),
-        "log-format": .notImported("set log.access.format; the json format includes every log field"),
         "error-log-format": .unneeded("Apus includes errors in the access log"),
         "option httpslog": .notImported("set log.access; it includes TLS details"),
         "option spop-check": .changed(tcpCheckAdvice), "option ssl-hello-chk": .changed(tcpCheckAdvice),
