@@ -11,6 +11,11 @@ extension ImportedConfig {
     mutating func trustDownstreamProxies(_ diagnostics: ImportDiagnosticCollector) {
         for index in listeners.indices where listeners[index].kind == .http {
             let listener = listeners[index]
+            if let senders = listener.settings["client_ip_header.from"], !listener.routes.contains(where: testsClientIP)
+            {
+                listeners[index].settings["trusted_proxies"] = senders
+                continue
+            }
             let isConfigured = ["trusted_proxies", "accept_proxy"].contains { listener.settings[$0] != nil }
             guard !isConfigured, passesForwardedHeaders || listener.routes.contains(where: usesForwardedHeaders) else {
                 continue

@@ -188,6 +188,8 @@ extension NginxImporter {
         let headerName = scope.realIPHeader
         if usesProxyProtocol {
             listener.settings["accept_proxy"] = networks.isEmpty ? ImportedConfig.privateNetworks : .list(networks)
+        } else if !networks.isEmpty, scope.hasCustomRealIPHeader {
+            listener.settings["client_ip_header"] = ["name": .text(headerName), "from": .list(networks)]
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
             if headerName == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
@@ -199,7 +201,7 @@ extension NginxImporter {
             if !["x-real-ip", "x-forwarded-for"].contains(headerName),
                 let header = scope.lastDirective("real_ip_header")
             {
-                let advice = "the downstream proxy must send the client IP in X-Forwarded-For or X-Real-IP"
+                let advice = "this listener expects no PROXY header, so Apus reads X-Forwarded-For"
                 listener.comments.append(diagnostics.add(.notImported, header.text, at: header.position, advice))
             }
         }
