@@ -72,6 +72,15 @@ struct HAProxyBind {
         }
     }
 
+    /// Whether a `bind` line serves HTTP/3 on this TLS bind's address.
+    func isRepeatedForQUIC(by line: HAProxyLine) -> Bool {
+        guard usesTLS, line.words[0] == "bind", let list = line.arguments.first else { return false }
+        return list.split(separator: ",").filter { $0.hasPrefix("quic") }.flatMap {
+            Self.parseAddresses("ipv" + $0.dropFirst(4))
+        }
+        .contains { $0.0 == address || address.hasPrefix("[::]") && $0.1 == port }
+    }
+
     /// Whether the bind uses TLS.
     var usesTLS: Bool { valuelessOptions.contains("ssl") }
 }

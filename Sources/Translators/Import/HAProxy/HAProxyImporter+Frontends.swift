@@ -33,7 +33,7 @@ extension HAProxyImporter {
             return
         }
         importedConfig.sourceConfigDefinesListeners = true
-        reportUnsupportedBinds(of: section)
+        reportUnsupportedBinds(of: section, beside: binds)
         let kind = section.listenerKind
         let reported: Int = diagnostics.recordedDiagnostics.count
         let steps = closingAddressRules(in: routingSteps(of: section), of: section)
@@ -56,6 +56,9 @@ extension HAProxyImporter {
             }
             listener.acceptsIPv4 = !bind.valuelessOptions.contains("v6only")
             readListenerSettings(of: &listener, section, bind)
+            if kind == .http, section.lines.contains(where: bind.isRepeatedForQUIC) {
+                listener.settings["http3"] = "true"
+            }
             let info = ConditionExpression.ListenerInfo(usesTLS: bind.usesTLS, port: bind.port)
             listener.routes = RoutingTreeFlattener(listenerInfo: info, listenerProtocol: kind, diagnostics: diagnostics)
                 .routesGuardingBarePaths(of: steps)
@@ -74,8 +77,16 @@ extension HAProxyImporter {
         }
     }
 
-    private func reportUnsupportedBinds(of section: HAProxySection) {
+    private func reportUnsupportedBinds(of section: HAProxySection, beside binds: [HAProxyBind]) {
         for line in section.allLines(withKeyword: "bind") where HAProxyBind.parseAll(line.arguments).isEmpty {
+            if binds.contains(where: { $0.isRepeatedForQUIC(by: line) }) {
+                diagnostics.add(
+                    .mayBreak,
+                    line.origin,
+                    "HTTP/3 uses the options of the TCP bind"
+                )
+                continue
+            }
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
             let advice =
                 isQUIC ? DirectiveValueConverter.http3Advice : "the address must have a port or be a Unix socket"

@@ -63,7 +63,12 @@ package struct DeploymentMachine: Sendable {
             let isHeld = self.systemdSocketsByName[name].map {
                 address.hasSuffix(":443") || $0.contains { $0.text == address }
             }
-            if isHeld != true { commands.append("\(Self.systemdHoldPortCommand) \(name) \(address)") }
+            if config.listeners[index].settings["http3"] != nil {
+                commands.append("\(Self.systemdHoldPortCommand) --http3 \(name) \(address)")
+            }
+            if isHeld != true {
+                commands.append("\(Self.systemdHoldPortCommand) \(name) \(address)")
+            }
         }
         return commands
     }
