@@ -17,6 +17,9 @@ extension HAProxyImporter {
         case .client: key = "client_ip"
         case _ where section.listenerKind == .tcp: key = nil
         case .cookie(let name): return pool.settings["sticky.app_cookie.name"] = .text(name)
+        case .header(let name) where section.learnedHeader == name:
+            _ = section.allLines(withKeyword: "stick store-response")
+            return pool.settings["sticky.app_header.name"] = .text(name)
         case .header(let name): key = ["header": .text(name)]
         case .query(let name): key = .text("${query:\(name)}")
         default:
@@ -70,5 +73,17 @@ extension HAProxyImporter {
         }
         return sharing.count > 1 && Set(names).count == names.count
             && servers.allSatisfy { $0.line.keyword == "server" } ? names : nil
+    }
+}
+
+extension HAProxySection {
+    /// The header whose values the section learns from responses and looks up in requests.
+    var learnedHeader: String? {
+        let stores: [HAProxyLine] = lines.filter { $0.keyword == "stick store-response" }
+        guard stores.count == 1, let match = lines.first(where: { ["stick on", "stick match"].contains($0.keyword) }),
+            case .header(let name)? = HAProxySampleFetch(match.arguments.first ?? "").requestAttribute
+        else { return nil }
+        let stored: HAProxySampleFetch = HAProxySampleFetch(stores[0].arguments.first ?? "")
+        return stored.name.hasSuffix("hdr") && stored.argument.lowercased() == name ? name : nil
     }
 }

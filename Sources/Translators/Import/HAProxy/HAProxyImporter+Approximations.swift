@@ -104,7 +104,8 @@ extension HAProxyLine {
         case (_, "log") where arguments.first != "global": "Apus has one log destination: set log.access and log.syslog"
         case (_, "no") where arguments.first == "log": "all listeners share one access log"
         case ("backend", "http-request set-src"): "set trusted_proxies for the listener"
-        case (_, "stick store-response"): "Apus learns no keys from responses: review 'sticky' for the pool"
+        case (_, "stick store-response") where section.learnedHeader == nil:
+            "Apus learns no keys from responses: review 'sticky' for the pool"
         default: nil
         }
     }

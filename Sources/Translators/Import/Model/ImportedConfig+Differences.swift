@@ -62,6 +62,10 @@ extension ImportedConfig {
                 "With cors, responses have Vary: Origin, backend Access-Control headers are removed, and "
                     + "Apus responds to OPTIONS preflight requests."
             ),
+            (
+                pools.contains { $0.settings["sticky.app_header"] != nil },
+                "With sticky.app_header, clients see the session ID with a prefix."
+            ),
             (has("request_id"), "X-Request-ID is also sent to clients in responses."),
             (
                 pools.contains { $0.settings["sticky.cookie"] != nil },

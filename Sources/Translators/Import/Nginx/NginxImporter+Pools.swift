@@ -129,6 +129,21 @@ extension NginxImporter {
     }
 
     private func readStickySessions(_ sticky: NginxDirective, _ pool: inout ImportedConfig.Pool) {
+        if sticky.firstArgument == "learn", let variable = sticky.option("lookup")?.dropFirst(),
+            sticky.option("create")?.lowercased() == "$upstream_\(variable.lowercased())"
+        {
+            switch NginxBuiltinVariables.conditionSubject(forVariable: String(variable)) {
+            case .header(let name): return pool.settings["sticky.app_header.name"] = .text(name)
+            case .cookie(let name):
+                diagnostics.add(
+                    .mayBreak,
+                    sticky.origin,
+                    "sticky.app_cookie.name is case-sensitive: spell it as the application does"
+                )
+                return pool.settings["sticky.app_cookie.name"] = .text(name)
+            default: break
+            }
+        }
         guard sticky.firstArgument == "cookie", sticky.arguments.count > 1 else {
             let advice = "unsupported sticky mode: set sticky.app_cookie to the name of the application's cookie"
             pool.comments.append(diagnostics.add(.notImported, sticky.text, at: sticky.position, advice))
