@@ -14,7 +14,8 @@ extension RouteMatchBuilder {
             let expression = StringMatchPattern.regex(matchingAnyOf: condition.patterns)
             return [.regex(StringMatchPattern.negatedRegex(of: expression))]
         }
-        let paths = condition.patterns.map(pathMatch)
+        var paths = condition.patterns.map(pathMatch)
+        for case .prefix(let path) in paths where prefixStyle != .segments { paths.removeAll { $0 == .exact(path) } }
         let arePlain = paths.allSatisfy { if case .regex = $0 { false } else { true } }
         guard paths.count > 1, !arePlain || paths.count > Self.maxPathsAsSeparateRoutes else { return paths }
         return StringMatchPattern.regexes(matchingAnyOf: condition.patterns).map { .regex($0) }

@@ -25,10 +25,7 @@ extension EnvoyImporter {
         var steps: [RoutingTreeNode] = []
         for rule in jwtConfig["rules"]?.elements ?? [] {
             let requirement = jwtRequirement(of: rule)
-            let prefix = rule["match", "prefix"]?.text
-            // A rule that exempts paths from JWT authentication must match the same paths as in Envoy, where the prefix
-            // `/a` also matches `/ab`.
-            let applies = routeCondition(rule["match"], allowsPartialSegment: requirement == nil && prefix != "/")
+            let applies = routeCondition(rule["match"])
             guard !applies.hasUnknownCondition else {
                 steps.append(
                     .route(

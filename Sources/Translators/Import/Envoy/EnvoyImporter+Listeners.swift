@@ -54,7 +54,7 @@ extension EnvoyImporter {
             listenerProtocol: listener.kind,
             diagnostics: diagnostics
         )
-        listener.routes = assembler.routes(of: steps)
+        listener.routes = assembler.routesGuardingBarePaths(of: steps)
         importedConfig.listeners.append(listener)
     }
 

@@ -72,6 +72,12 @@ extension EnvoyImporter {
         } else if let redirect = document["redirect"] {
             route.actionSettings["redirect"] = Self.redirectSetting(redirect)
             route.comments = reportUnsupportedFields(in: redirect, messageType: "redirect")
+            if let prefix = document["match", "prefix"]?.text, !prefix.hasSuffix("/") {
+                route.actionSettings["redirect.path_prefix"] = redirect["prefix_rewrite"]?.text.map { .text($0) }
+            } else {
+                route.pathCaptures.replacedPrefix =
+                    (document["match", "prefix"] ?? document["match", "path_separated_prefix"])?.text
+            }
         } else if let action = document["route"] {
             route = self.readRouteAction(action, virtualHost: virtualHost, match: document["match"], into: &route)
         } else {
@@ -98,8 +104,7 @@ extension EnvoyImporter {
         }
         route.comments = comments + route.comments
         route.origin = ImportedRoute.SourceDirective(directive: "route", position: filePosition(ofLine: document.line))
-        // If the route captures the rest of the path with a regex, keep Envoy's prefix matching, in which `/a` also matches `/ab`.
-        let when = routeCondition(document["match"], allowsPartialSegment: route.pathCaptures.captureRegex != nil)
+        let when = routeCondition(document["match"])
         if when.hasUnknownCondition, !route.deniesRequests {
             let advice = "the match has no equivalent in Apus: add the route manually"
             let comment = diagnostics.add(.returns501, "match", at: filePosition(ofLine: document.line), advice)
@@ -121,7 +126,7 @@ extension EnvoyImporter {
                 ["basic_auth", "ext_authz"].contains(name) && entry.document["disabled"]?.isTrue == true
             guard name != "cors", name != "jwt_authn", !isOff else { continue }
             diagnostics.add(
-                .notImported,
+                AccessControlNames.severity(ofIgnoring: entry.key),
                 entry.key,
                 at: filePosition(ofLine: entry.line),
                 "per-route filter overrides are ignored: the listener's settings apply"
@@ -132,9 +137,7 @@ extension EnvoyImporter {
     // MARK: Conditions
 
     /// Translates an Envoy route's `match` into a condition.
-    ///
-    /// With `allowsPartialSegment`, the path prefix `/a` also matches `/ab`.
-    func routeCondition(_ match: EnvoyValue?, allowsPartialSegment: Bool) -> ConditionExpression {
+    func routeCondition(_ match: EnvoyValue?) -> ConditionExpression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
         var parts: [ConditionExpression] = []
@@ -142,13 +145,18 @@ extension EnvoyImporter {
             guard let text, !(kind == .prefix && text == "/") else { return }
             parts.append(.condition(.path, [StringMatchPattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
         }
-        let prefix = match["prefix"]?.text
-        if allowsPartialSegment {
-            addPathCondition(.whole, prefix.map { StringMatchPattern.escaped($0) + "(.*)" })
-        } else {
-            addPathCondition(.prefix, prefix)
+        addPathCondition(.prefix, match["prefix"]?.text)
+        if let path = match["path_separated_prefix"]?.text {
+            parts.append(
+                .condition(
+                    .path,
+                    [
+                        .init(kind: .prefix, text: path + "/", ignoresCase: ignoresCase),
+                        .init(kind: .exact, text: path, ignoresCase: ignoresCase),
+                    ]
+                )
+            )
         }
-        addPathCondition(.prefix, match["path_separated_prefix"]?.text.map { $0 + "/" })
         addPathCondition(.exact, match["path"]?.text)
         addPathCondition(.whole, (match["safe_regex", "regex"] ?? match["regex"])?.text)
         if match["grpc"] != nil {
@@ -238,8 +246,10 @@ extension EnvoyImporter {
         if let prefix = action["prefix_rewrite"]?.text {
             if let whole = match?["path"]?.text, !whole.isEmpty {
                 route.settings["rewrite.path"] = .text(prefix)
+            } else if let path = match?["path_separated_prefix"]?.text {
+                route.rewritePathPrefix(path + "/", to: prefix.withTrailingSlash)
             } else {
-                route.rewritePathPrefix((match?["prefix"] ?? match?["path_separated_prefix"])?.text ?? "/", to: prefix)
+                route.rewritePathPrefix(match?["prefix"]?.text ?? "/", to: prefix)
             }
         }
         if let rewrite = action["regex_rewrite"], let expression = rewrite["pattern", "regex"]?.text,

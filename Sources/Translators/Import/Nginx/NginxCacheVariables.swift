@@ -10,7 +10,7 @@ struct NginxCacheVariables {
         "request_method", "request_uri", "uri", "document_uri", "is_args", "args", "query_string",
     ]
     /// The template variables that Apus omits from its cache key.
-    private static let unkeyedTemplates: [String] = ["${client_ip}", "${client_port}", "${request_id}"]
+    private static let unkeyedTemplates: [String] = ["${client_ip}", "${client_port}", "${request_id}", "${time:unix}"]
 
     /// A finder that knows the file's maps and those generated so far.
     var forwardingHeaders: ForwardingHeaderFinder {
