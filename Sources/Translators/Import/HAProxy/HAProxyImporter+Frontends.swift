@@ -289,7 +289,7 @@ extension HAProxyImporter {
         let lines: [HAProxyLine] = section.lines.filter { $0.words.prefix(3).contains("set-src") }
         guard section.kind != "backend", lines.count == 1, lines[0].keyword == "http-request set-src",
             case .header(let name)? = HAProxySampleFetch(lines[0].arguments.first ?? "").requestAttribute,
-            !["x-forwarded-for", "x-real-ip"].contains(name)
+            name != "x-forwarded-for"
         else { return nil }
         let tests: [ConditionExpression] = ruleTranslator(section).conditionParser.condition(of: lines[0]).conjuncts
             .filter { $0 != .condition(.header(name), [.anything]) }

@@ -21,7 +21,7 @@ extension NginxImporter {
     ) -> Bool {
         let scope: NginxScope = outer.entering(block.block ?? [])
         guard let networks = scope.realIPNetworks, networks == defaultServer.realIPNetworks else { return false }
-        // Apus always skips trusted addresses in X-Forwarded-For, and also reads it if X-Real-IP is missing.
+        // Apus always skips trusted addresses in X-Forwarded-For.
         let header: String =
             usesProxyProtocol ? "proxy_protocol" : scope.hasCustomRealIPHeader ? scope.realIPHeader : "x-forwarded-for"
         let hasSameHeader: Bool =
@@ -46,7 +46,7 @@ extension NginxImporter {
         for (variable, map) in scope.mapsByVariable { maps[NginxMapTranslator.mapName(of: variable)] = map }
         let advice: String =
             "address rules would see another client IP: give all servers on this address the same set_real_ip_from networks "
-            + "and real_ip_header (a CDN's own header, X-Forwarded-For with real_ip_recursive on, or proxy_protocol if 'listen' has it), and import again"
+            + "and real_ip_header (a header with one address, X-Forwarded-For with real_ip_recursive on, or proxy_protocol if 'listen' has it), and import again"
         return steps.map {
             $0.closingAddressRules(maps: maps) { diagnostics.add(.denied, server.text, at: server.position, advice) }
         }
@@ -86,7 +86,7 @@ extension NginxScope {
     var realIPHeader: String { lastDirective("real_ip_header")?.firstArgument.lowercased() ?? "x-real-ip" }
 
     /// Whether the client IP comes from a header that needs `client_ip_header`.
-    var hasCustomRealIPHeader: Bool { !["x-real-ip", "x-forwarded-for", "proxy_protocol"].contains(realIPHeader) }
+    var hasCustomRealIPHeader: Bool { !["x-forwarded-for", "proxy_protocol"].contains(realIPHeader) }
 
     /// The networks in `set_real_ip_from`, or nil if one is a hostname, which Apus does not accept.
     var realIPNetworks: Set<String>? {

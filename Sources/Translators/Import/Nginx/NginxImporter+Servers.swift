@@ -192,13 +192,12 @@ extension NginxImporter {
             listener.settings["client_ip_header"] = ["name": .text(headerName), "from": .list(networks)]
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
-            if headerName == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
-            if headerName == "x-real-ip" || !scope.isOn("real_ip_recursive") {
+            if !scope.isOn("real_ip_recursive") {
                 diagnostics.addGeneral(
-                    "trusted_proxies: unlike nginx, Apus skips all of these in X-Forwarded-For, which it also reads if X-Real-IP is missing."
+                    "trusted_proxies: unlike nginx, Apus skips all of these in X-Forwarded-For."
                 )
             }
-            if !["x-real-ip", "x-forwarded-for"].contains(headerName),
+            if headerName == "proxy_protocol",
                 let header = scope.lastDirective("real_ip_header")
             {
                 let advice = "this listener expects no PROXY header, so Apus reads X-Forwarded-For"
