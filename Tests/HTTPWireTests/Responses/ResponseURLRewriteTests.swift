@@ -63,6 +63,13 @@ struct ResponseURLRewriteTests {
         }
     }
 
+    @Test("the prefix is restored if the client and the backend use one hostname")
+    func sharedHostname() {
+        let line: String = "Location: http://shop.example:9000/login"
+        #expect(header(line, .hosts, host: "shop.example:9000") == "Location: /shop/login")
+        #expect(header(line, .hosts, host: nil) == "Location: /login")
+    }
+
     @Test("paths are not mapped back without a prefix rewrite")
     func paths() {
         #expect(header("Location: http://app.internal:81/x", .hosts, backend: nil) == "Location: /x")

@@ -107,7 +107,7 @@ package struct ResponseURLRewrite: Sendable {
     /// Rewrites a URI on the requested host to use the client's scheme and port.
     private func rewriteSchemeAndPort(_ uri: URIReference, _ context: RequestContext) -> [UInt8]? {
         var path = uri.absolutePath
-        if self.scope == .all, let changes = context.changes {
+        if self.scope == .all || context.namesReplacementHost(uri), let changes = context.changes {
             path = self.clientPath(forBackendPath: path, undoing: changes) ?? path
         }
         guard uri.isHTTPS, !context.clientUsesTLS else { return Self.relativeReference(path) }
