@@ -60,7 +60,7 @@ def compare(apus: str, product: str, sites: list[Site], directory: Path) -> Coun
     expected, actual, imported = observe_original_and_import(apus, product, source, sites)
     totals: Counter[str] = Counter()
     for site, lines, originals, results in zip(sites, line_numbers, expected, actual, strict=True):
-        report = Report(imported.stdout, imported.stderr, dict(zip(lines, site.lines, strict=True)))
+        report = Report(imported.stderr, dict(zip(lines, site.lines, strict=True)))
         verdicts: Counter[str] = Counter()
         for request, original, result in zip(site.requests, originals, results, strict=True):
             aspects = report.unreported_aspects(request, original, result)

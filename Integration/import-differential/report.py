@@ -7,7 +7,7 @@ from urllib.parse import unquote
 from sites import Request
 from traffic import Observation
 
-# A phrase in the generated file's comments, and a function that removes the difference that it describes from a value.
+# A phrase in the general differences, and a function that removes the difference that it describes from a value.
 VALUE_DIFFERENCES: dict[str, Callable[[str], str]] = {
     # nginx decodes a redirect twice, and then drops a lone percent sign.
     "may differ in percent-encoding": lambda value: unquote(unquote(value)).replace("+", " ").replace("%", ""),
@@ -17,7 +17,7 @@ VALUE_DIFFERENCES: dict[str, Callable[[str], str]] = {
     "is relative": lambda value: value.removeprefix("http://shop.example"),
     "An empty query": lambda value: value.rstrip("?&"),
 }
-# A phrase in the comments, and a regex for the request paths that may be served differently because of it.
+# A phrase in the general differences, and a regex for the request paths that may be served differently because of it.
 PATH_DIFFERENCES = {
     "dot segments": r"/\.\.?/",
     "Routes match the normalized path": "%61|//",
@@ -34,16 +34,17 @@ GENERAL_ASPECTS = {"in 'upgrades'": "backend upgrade", "trusted_proxies": "backe
 
 
 class Report:
-    """The comments of a generated file, and the remarks on the lines of one site."""
+    """The general differences in a report, and the remarks on the lines of one site."""
 
-    def __init__(self, generated: str, remarks: str, lines: dict[int, str]) -> None:
-        self.comments = re.sub(r"\n# +", " ", generated.partition("\n\n")[0])
+    def __init__(self, remarks: str, lines: dict[int, str]) -> None:
+        self.general = " ".join(re.findall(r"^in general: (.*)", remarks, re.MULTILINE))
         self.tests_truth = any("if ($http_x_in)" in line for line in lines.values())
         self.splits_header = any(re.search(r"\bhdr\(x-in", line) for line in lines.values())
         self.rewritten_prefixes: list[str] = re.findall(r"rewrite \^(/\w+)(?:/\(|\(/)\.\*\)", "\n".join(lines.values()))
-        self.general_aspects = {aspect for phrase, aspect in GENERAL_ASPECTS.items() if phrase in remarks}
+        specific = re.sub(r"(?m)^in general: .*", "", remarks)
+        self.general_aspects = {aspect for phrase, aspect in GENERAL_ASPECTS.items() if phrase in specific}
         if "absolute_redirect off;" in lines.values():
-            self.comments = self.comments.replace("is relative", "")
+            self.general = self.general.replace("is relative", "")
         self.statuses: set[str] = set()
         self.tests_original_path = False
         self.directives: list[str] = []
@@ -56,7 +57,7 @@ class Report:
                     self.directives.append(lines[number])
 
     def mentions(self, phrase: str) -> bool:
-        return re.search(phrase, self.comments) is not None
+        return re.search(phrase, self.general) is not None
 
     def normalized(self, value: str | None) -> str | None:
         if value is None:

@@ -1,6 +1,7 @@
 """Generates nginx and HAProxy sites, and requests for them, from a seed."""
 
 import random
+import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -60,6 +61,8 @@ class Request:
     query: str
     host: str
     headers: str
+    tls: ssl.SSLContext | None = None
+    server_name: str | None = None
 
 
 class Site:

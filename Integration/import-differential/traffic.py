@@ -1,6 +1,7 @@
 """A backend and a client that record what a proxy sends to each of them."""
 
 import socket
+import ssl
 import threading
 from pathlib import Path
 
@@ -40,14 +41,25 @@ def start_backend(name: str) -> int:
     return int(listener.getsockname()[1])
 
 
+def exchange(client: socket.socket, request: Request) -> bytes:
+    start = f"{request.method} {request.path}{request.query} HTTP/1.1\r\nHost: {request.host}\r\n"
+    client.sendall(f"{start}{request.headers}Content-Length: 0\r\nConnection: close\r\n\r\n".encode())
+    return b"".join(iter(lambda: client.recv(65536), b""))
+
+
 def observe(address: Path, request: Request) -> Observation:
     """Sends a request to a proxy's Unix socket."""
     with socket.socket(socket.AF_UNIX) as client:
         client.settimeout(120)
         client.connect(str(address))
-        start = f"{request.method} {request.path}{request.query} HTTP/1.1\r\nHost: {request.host}\r\n"
-        client.sendall(f"{start}{request.headers}Content-Length: 0\r\nConnection: close\r\n\r\n".encode())
-        response = b"".join(iter(lambda: client.recv(65536), b""))
+        if request.tls is None:
+            response = exchange(client, request)
+        else:
+            try:
+                with request.tls.wrap_socket(client, server_hostname=request.server_name) as secure:
+                    response = exchange(secure, request)
+            except (ssl.SSLError, ConnectionError):
+                return {"status": "handshake failed"}
     head, _, body = response.decode(errors="replace").partition("\r\n\r\n")
     seen = {"status": head[9:12], **header_values(head, ["location", "x-reply", "x-backend", "x-error"], "client")}
     if body.startswith("echo:"):
