@@ -80,6 +80,6 @@ import Testing
             bucketKey: .clientIP,
             exemptAddresses: office
         )
-        #expect(listeners[1].rateLimit == rate)
+        #expect(listeners[1].rateLimits == [rate])
     }
 }

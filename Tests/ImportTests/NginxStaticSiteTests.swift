@@ -35,8 +35,8 @@ import Testing
         let imported = try nginx(
             "\(zone) server { root /srv; location /api { limit_req zone=a; proxy_pass http://10.0.0.1; } location / { } }"
         )
-        #expect(imported.configuration.listeners[0].rateLimit == nil, "\(imported.yaml)")
-        #expect(try routes(of: imported).map { $0.rateLimit != nil } == [true, false])
+        #expect(imported.configuration.listeners[0].rateLimits.isEmpty, "\(imported.yaml)")
+        #expect(try routes(of: imported).map { !$0.rateLimits.isEmpty } == [true, false])
     }
 
     @Test(
