@@ -37,6 +37,10 @@ import Testing
                 "server_name .a.example; server_name b.example; return 301 https://$server_name$request_uri;",
                 "host: a.example"
             ),
+            (
+                "set $m 0; if (-f /off) { set $m 1; } if ($remote_addr = 10.0.0.9) { set $m 0; } if ($m) { return 503; } \(root)",
+                "{client: {not: 10.0.0.9}, file_exists: /off} respond: {status: 503}"
+            ),
             ("set $args $args&a=1; \(root)", #"query: "${query}&a=1""#),
             ("more_clear_headers X-A; \(root)", "remove: X-A"),
             (

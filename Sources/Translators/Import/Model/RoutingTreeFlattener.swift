@@ -11,6 +11,8 @@ struct RoutingTreeFlattener {
     /// Collects diagnostics for routes whose conditions Apus cannot express.
     let diagnostics: ImportDiagnosticCollector
     var prefixStyle: RouteMatchBuilder.PrefixStyle = .partialSegments
+    /// Bounds the number of routes, which each split by state doubles.
+    var remainingStateSplits: Int = 3
 
     /// Like ``routes(of:)``, but the prefix `/a/` does not match `/a` if that could bypass a later route's protection.
     ///
@@ -105,6 +107,8 @@ struct RoutingTreeFlattener {
                     ?? (isSingleCondition ? nil : expandedRoutes(route, when: both, allowsNegation: true))
             {
                 routes += written
+            } else if let split = routesByState(of: Array(steps[index...]), testedIn: when, within: requirement) {
+                return routes + split + last
             } else if listenerProtocol != .http, route.origin != nil, expandedRoutes(route, when: .not(when)) == nil {
                 // Later routes cannot exclude these connections either, so this is the rule to report.
                 routes += routesReturning501(replacing: route, when: both, requirement: requirement)
@@ -128,6 +132,32 @@ struct RoutingTreeFlattener {
             if when == .constant(true) { break }
         }
         return routes + last
+    }
+
+    /// Flattens the steps once with a file present or a pool down, and once without, since a `match` cannot negate either.
+    ///
+    /// Returns nil unless `condition` tests such a state and the steps handle every request.
+    private func routesByState(
+        of steps: [RoutingTreeNode],
+        testedIn condition: ConditionExpression,
+        within requirement: ConditionExpression
+    ) -> [ImportedRoute]? {
+        var state: RequestCondition?
+        _ = condition.replacingTests { test, _ in
+            switch test.subject {
+            case .fileExists, .poolDown: state = test
+            default: break
+            }
+            return nil
+        }
+        guard let state, remainingStateSplits > 0, matchesAllRequests(steps[...]) else { return nil }
+        var inner: Self = self
+        inner.remainingStateSplits -= 1
+        return inner.routes(
+            of: steps.map { $0.assuming(state, is: true) },
+            within: .all([requirement, .condition(state)])
+        )
+            + inner.routes(of: steps.map { $0.assuming(state, is: false) }, within: requirement)
     }
 
     /// Flattens a group of routing steps whose shared condition has no equivalent `match`, by adding that condition to
@@ -206,5 +236,17 @@ extension ImportedRoute {
             ]
         return deniesRequests && origin != nil
             || keys.contains { settings[$0] != nil && settings[$0] != other.settings[$0] }
+    }
+}
+
+extension RoutingTreeNode {
+    fileprivate func assuming(_ state: RequestCondition, is value: Bool) -> Self {
+        func resolved(_ when: ConditionExpression) -> ConditionExpression {
+            when.replacingTests { test, _ in test == state ? .constant(value) : nil }
+        }
+        return switch self {
+        case .route(let when, let route): .route(resolved(when), route)
+        case .group(let when, let inner): .group(resolved(when), inner.map { $0.assuming(state, is: value) })
+        }
     }
 }
