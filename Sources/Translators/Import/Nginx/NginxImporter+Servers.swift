@@ -265,6 +265,13 @@ extension NginxImporter {
                         "the other servers on this address now ask for a client certificate too, so browsers may prompt for one: "
                         + "give this server a separate address"
                     diagnostics.add(.mayBreak, first.directive.origin, advice)
+                    for reader in entry.server.descendants where reader.text.contains("$ssl_client_") {
+                        diagnostics.add(
+                            .unprotected,
+                            reader.origin,
+                            "this server now accepts the client CA of another: give it a separate address"
+                        )
+                    }
                 }
                 return entry
             }
