@@ -85,6 +85,10 @@ import Testing
                 "monitor-uri /up\nmonitor fail if { nbsrv(app) eq 0 }",
                 "{path: /up, pools_down: [app]} respond: {status: 503}"
             ),
+            (
+                "http-request deny if { src_http_req_rate gt 5 } !{ src 10.0.0.9 } || { src_conn_cur gt 2 }",
+                "except: 10.0.0.9} client_limit: {connections: 2}"
+            ),
             ("stats uri /admin?stats", "{path: /admin, maps: {is-stats: {present: true}}}"),
             ("use_backend %[ssl_fc_sni,lower]", "{maps: {sni: other}} pool: other"),
             ("mode tcp\nuse_backend other if { req.ssl_sni -m end a.example }", #"sni: [a.example, "*.a.example"]"#),

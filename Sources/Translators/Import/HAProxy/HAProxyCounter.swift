@@ -76,6 +76,10 @@ extension HAProxyLine {
 }
 
 extension HAProxySection {
+    func tracks(_ table: String) -> Bool {
+        lines.contains { $0.trackAction != nil && $0.word(after: "table") ?? name == table }
+    }
+
     /// The backends that the section routes to.
     var backendNames: Set<String> {
         Set(lines.filter { ["use_backend", "default_backend"].contains($0.words[0]) }.compactMap(\.arguments.first))

@@ -52,7 +52,7 @@ extension HAProxyRuleTranslator {
     }
 
     /// The client networks that the conditions exempt, or nil if they test anything else.
-    private static func exemptNetworks(from conditions: [ConditionExpression]) -> [Setting]? {
+    static func exemptNetworks(from conditions: [ConditionExpression]) -> [Setting]? {
         guard let lists = ConditionExpression.all(conditions).disjunctiveNormalForm(), lists.count == 1 else {
             return nil
         }

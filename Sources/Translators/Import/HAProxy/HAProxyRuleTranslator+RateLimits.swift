@@ -7,6 +7,10 @@ extension HAProxyRuleTranslator {
         guard names.contains(line.keyword) || line.keyword.hasPrefix("tcp-request") && line.deniesClients else {
             return nil
         }
+        if case .any(let alternatives) = when {
+            let limits: [[RouteModification]] = alternatives.compactMap { translateRateLimitRule(line, when: $0) }
+            return limits.count == alternatives.count ? Array(limits.joined()) : nil
+        }
         let parts = when.conjuncts
         let unknown = parts.compactMap { if case .unknown(let text) = $0 { text } else { nil } }
         let others = parts.filter { if case .unknown = $0 { false } else { true } }
@@ -50,6 +54,13 @@ extension HAProxyRuleTranslator {
             limit["requests"] = .text("\(counter.limit)")
             limit["per"] = period(of: counter, tracker, for: line)
             limit["key"] = limitKey(of: tracker, for: line)
+            // Limits with one name must have the same `except`, so those on a shared table exempt clients by route.
+            let isShared: Bool = importer.resolvedSections.contains {
+                $0.position != section.position && $0.tracks(tracker.table)
+            }
+            let exemptions: [ConditionExpression] =
+                isShared ? [] : others.filter { Self.exemptNetworks(from: [$0]) != nil }
+            for network in Self.exemptNetworks(from: exemptions) ?? [] { limit.append([network], to: ["except"]) }
             let named: Setting = .mapping(
                 importer.importedConfig.limits.naming(
                     limit,
@@ -75,7 +86,9 @@ extension HAProxyRuleTranslator {
             // Only the first matching rule tracks a request.
             let untracked: [ConditionExpression] = earlier[tracker.section.position, default: []].map { .not($0) }
             if let tracked, counter.needsTracking { earlier[tracker.section.position, default: []].append(tracked) }
-            let when: ConditionExpression = .all(others + counted.filter { !others.contains($0) } + untracked)
+            let when: ConditionExpression = .all(
+                others.filter { !exemptions.contains($0) } + counted.filter { !others.contains($0) } + untracked
+            )
             return RouteModification(
                 when: HAProxyConditionParser.matchingListElements(in: when.simplified),
                 restrictsAccess: true
@@ -112,7 +125,7 @@ extension HAProxyRuleTranslator {
             }
         }
         let allTrackersLimit: Bool = importer.resolvedSections.allSatisfy { other in
-            !other.lines.contains { $0.trackAction != nil && $0.word(after: "table") ?? other.name == tracker.table }
+            !other.tracks(tracker.table)
                 || hasLimit(other)
                 || !other.hasServers
                     && other.backendNames.allSatisfy { importer.backendSectionsByName[$0].map(hasLimit) ?? false }

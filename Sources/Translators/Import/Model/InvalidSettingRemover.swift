@@ -290,6 +290,7 @@ extension ConfigurationError {
         let protections: [String] = [
             ".rate_limit", ".client_limit", ".client_ip_header", ".accept_from", ".body_size", "headers.remove",
         ]
-        return protections.contains(where: keyPath.contains) ? .unprotected : .notImported
+        return protections.contains(where: keyPath.contains) && !message.contains("hop-by-hop")
+            ? .unprotected : .notImported
     }
 }

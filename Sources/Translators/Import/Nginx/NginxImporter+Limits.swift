@@ -3,7 +3,7 @@ import ApusConfiguration
 // Imports rate limits and per-client concurrency limits.
 extension NginxImporter {
     /// The longest `max_delay`, in seconds.
-    private static let maxDelay: Int = 60
+    private static let maxDelay: Int = Int(RateLimit.delayRange.upperBound.components.seconds)
 
     /// Translates each `limit_req` into an entry of `rate_limit`.
     func rateLimitSetting(in scope: NginxScope) -> Setting? {
