@@ -50,12 +50,12 @@ import Testing
         )
         let routes = own.configuration.listeners[0].routes
         func requiresAuthentication(_ path: String) -> Bool? {
-            let route = routes.first { [.prefix(path), .regex(path + ".*")].contains($0.match.path) }
+            let route = routes.first { $0.match.path == .startsWith(path) }
             guard case .basicAuth(let passwords)? = route?.authentication else { return route.map { _ in false } }
             return passwords.usersFile == "/etc/nginx/users" && passwords.realm == "The team"
         }
         #expect(["/files", "/open", "/old"].map(requiresAuthentication) == [true, false, false], "\(own.yaml)")
-        #expect(routes.last?.authentication == routes.first { $0.match.path == .regex("/files.*") }?.authentication)
+        #expect(routes.last?.authentication == routes.first { $0.match.path == .startsWith("/files") }?.authentication)
         let listed = try haproxy(
             """
             userlist team
@@ -109,7 +109,7 @@ import Testing
     @Test("a denied prefix also matches mid-segment")
     func prefixes() throws {
         let imported = try nginx("server { location /admin { deny all; } location / { proxy_pass http://10.0.0.1; } }")
-        #expect(imported.yaml.contains("- match: {path_regex: \"/admin.*\"}\n        respond: {status: 403}"))
+        #expect(imported.yaml.contains("- match: {path_starts_with: /admin}\n        respond: {status: 403}"))
     }
 
     @Test("an HAProxy deny rule with an unknown condition denies every request it might match")

@@ -31,7 +31,8 @@ import Testing
         )
         #expect(
             imported.remarks == [
-                "10 notImported limit_conn all 100", "4 changed limit_conn_zone $http_x_api_key zone=keys:10m",
+                "10 unprotected limit_conn all 100", "10 unprotected limit_conn addr 1",
+                "4 changed limit_conn_zone $http_x_api_key zone=keys:10m",
             ]
         )
         let listeners = imported.configuration.listeners
@@ -65,7 +66,7 @@ import Testing
                 server a 10.0.0.1:80
             """
         )
-        #expect(imported.remarks == ["6 changed http-request deny deny_status 429 if { sc_conn_cur(0) gt 20 }"])
+        #expect(imported.remarks == ["6 unprotected http-request deny deny_status 429 if { sc_conn_cur(0) gt 20 }"])
         let listeners = imported.configuration.listeners
         #expect(listeners[0].clientLimit == ClientConcurrencyLimit(maxConnections: 20))
         let office = [AddressRange.network(bytes: [10, 0, 0, 0], prefix: 8)]
@@ -73,13 +74,14 @@ import Testing
             listeners[1].clientLimit == ClientConcurrencyLimit(maxConnections: 10, exemptAddresses: office),
             "\(imported.yaml)"
         )
-        let rate = RateLimit(
+        var rate = RateLimit(
             requestsPerPeriod: 30,
             period: .seconds(3),
             burst: 30,
             bucketKey: .clientIP,
             exemptAddresses: office
         )
+        rate.name = listeners[1].name
         #expect(listeners[1].rateLimits == [rate])
     }
 }

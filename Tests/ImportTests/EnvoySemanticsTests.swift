@@ -65,7 +65,7 @@ import Testing
     func otherRequirements(requirement: String, provider: String) throws {
         let imported = try tokens(requirement, provider: provider)
         #expect(
-            imported.yaml.contains("- match: {path_regex: \"/in.*\"}\n        respond: {status: 403}"),
+            imported.yaml.contains("- match: {path_starts_with: /in}\n        respond: {status: 403}"),
             "\(imported.yaml)"
         )
         #expect(imported.yaml.contains("pool: a"), "\(imported.yaml)")
@@ -310,7 +310,7 @@ import Testing
     @Test("reports per-filter configuration on a virtual host")
     func filtersOfHost() throws {
         let imported = try imported(host: "domains: ['*'], typed_per_filter_config: {local_ratelimit: {a: b}}")
-        #expect(imported.remarks.map { $0.hasSuffix("notImported local_ratelimit") } == [true])
+        #expect(imported.remarks.map { $0.hasSuffix("unprotected local_ratelimit") } == [true])
     }
 
     @Test("an unanchored regex rewrites the middle of a path")
@@ -324,7 +324,7 @@ import Testing
     @Test("a rewritten string prefix also matches mid-segment")
     func replacedPrefix() throws {
         let yaml = try imported(routes: "[{match: {prefix: /a}, route: {cluster: a, prefix_rewrite: /}}]").yaml
-        #expect(yaml.contains("- match: {path_regex: \"/a(.*)\"}"), "\(yaml)")
+        #expect(yaml.contains("- match: {path_starts_with: /a}"), "\(yaml)")
     }
 
     @Test("a direct response is plain text")

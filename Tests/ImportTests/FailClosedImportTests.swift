@@ -159,7 +159,7 @@ import Testing
             "stream { server { listen 81 proxy_protocol; RULES proxy_pass 10.0.0.1:1; } }",
             "server { listen 81 proxy_protocol; location / { RULES PASS } }",
             "server { set_real_ip_from lb.test; location / { RULES PASS } }",
-            "server { set_real_ip_from 10.0.0.9; real_ip_header X-IP; location / { RULES PASS } }",
+            "server { set_real_ip_from 10.0.0.9; real_ip_header X-IP; location / { real_ip_header X-Other; RULES PASS } }",
             "server { location / { set_real_ip_from 10.0.0.9; RULES PASS } }",
             "server { set_real_ip_from 10.0.0.9; } server { server_name b; location / { RULES PASS } }",
             "server { location / { set_real_ip_from 10.0.0.9; if ($remote_addr !~ ^10) { return 403; } PASS } }",

@@ -62,7 +62,7 @@ import Testing
         let removed = try site("option forwardfor\n    http-request del-header X-Forwarded-For")
         #expect(!removed.yaml.contains("remove"), "\(removed.yaml)")
         let several = try site("http-request del-header X-Internal- -m beg")
-        #expect(several.remarks == ["4 notImported http-request del-header X-Internal- -m beg"])
+        #expect(several.remarks == ["4 unprotected http-request del-header X-Internal- -m beg"])
     }
 
     @Test(

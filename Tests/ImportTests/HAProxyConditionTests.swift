@@ -25,11 +25,11 @@ import Testing
     @Test("notes differences in host and prefix matching")
     func differences() throws {
         let imported = try site(
-            "http-request deny unless { hdr(host) a.example }\n    use_backend other if { path_beg /in/ }"
+            "use_backend other if { hdr(host) a.example } { path_beg /in/ }"
         )
         #expect(imported.yaml.contains("host: a.example"), "\(imported.yaml)")
         let comments = imported.outcome.generatedYAML.replacing("\n#  ", with: "")
-        #expect(comments.contains("/in matches /in and /in/x, but not /inx."))
+        #expect(comments.contains("/in/ also matches /in."))
         #expect(
             comments.contains(
                 "A host matches with any port; HAProxy treats a Host header with a port as a different host."

@@ -16,7 +16,7 @@ import Testing
     @Test(
         "only stats page requests are kept from the servers",
         arguments: [
-            ("/stats", "{path_regex: \"/stats.*\"}"), ("/?stats", "{path: /, query: {stats: {present: true}}}"),
+            ("/stats", "{path_starts_with: /stats}"), ("/?stats", "{path: /, maps: {is-stats: {present: true}}}"),
         ]
     )
     func statistics(uri: String, match: String) throws {
@@ -67,7 +67,12 @@ import Testing
     @Test("any stats setting enables the stats page")
     func statisticsBySetting() throws {
         let yaml = try site("", backend: "stats auth a:b\n\(Self.server)").yaml
-        #expect(yaml.contains("- match: {path_regex: \"/haproxy.*\"}\n        respond: {status: 501}"), "\(yaml)")
+        #expect(
+            yaml.contains(
+                "- match: {path: /haproxy, maps: {is-stats: {present: true}}}\n        respond: {status: 501}"
+            ),
+            "\(yaml)"
+        )
     }
 
     @Test(

@@ -95,13 +95,16 @@ import Testing
         #expect(pool.hashBalanceFactor == (applies ? factor : nil))
     }
 
-    @Test("keeps the stricter of two rate limits")
+    @Test("keeps both of two rate limits")
     func limits() throws {
         let rules = [20, 100].map { "http-request deny deny_status 429 if { src_http_req_rate gt \($0) }" }
         let imported = try site(
             "stick-table type ip size 1m store http_req_rate(10s)\n    " + rules.joined(separator: "\n    ")
         )
-        #expect(imported.yaml.contains("rate_limit: {requests: 20, per: 10s, key: client_ip}"), "\(imported.yaml)")
+        #expect(
+            imported.configuration.listeners[0].rateLimits.map(\.requestsPerPeriod) == [20, 100],
+            "\(imported.yaml)"
+        )
     }
 
     @Test("other deny actions still deny")

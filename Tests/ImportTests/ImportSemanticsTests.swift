@@ -97,7 +97,7 @@ import Testing
             )
         )
         #expect(
-            imported.yaml.contains("path_prefix: /images/domains}\n        rewrite: {path_prefix: /domains}"),
+            imported.yaml.contains("path_starts_with: /images/domains}\n        rewrite: {path_prefix: /domains}"),
             "\(imported.yaml)"
         )
     }
@@ -146,7 +146,7 @@ import Testing
             "server { listen 81; \(redirect) location / { allow 10.1.0.0/16; deny all; proxy_pass http://10.0.0.1; } }"
         )
         #expect(!guarded.yaml.contains("trusted_proxies"))
-        #expect(guarded.yaml.contains("status: 501") && !guarded.yaml.contains("redirect"), "\(guarded.yaml)")
+        #expect(guarded.yaml.contains("status: 501") && !guarded.yaml.contains("redirect:"), "\(guarded.yaml)")
     }
 
     @Test("an unsupported condition returns 501 instead of falling through")

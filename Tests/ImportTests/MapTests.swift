@@ -47,7 +47,7 @@ import Testing
             }
             """
         )
-        #expect(imported.remarks == ["10 changed limit_req zone=a burst=9"])
+        #expect(imported.remarks == [])
         let maps = Dictionary(uniqueKeysWithValues: imported.configuration.maps.map { ($0.name, $0) })
         #expect(Set(maps.keys) == ["moved", "inside", "counted"])
         #expect(maps["moved"]?.keyTemplate == "${path}")
@@ -57,7 +57,7 @@ import Testing
         ]
         #expect(maps["moved"]?.tables.last?.source == .entries(expressions))
         #expect(maps["counted"]?.keyTemplate == "${map:inside}" && maps["inside"]?.keyTemplate == "${client_ip}")
-        let limit = #"rate_limit: {requests: 5, burst: 10, key: "${map:counted}"}"#
+        let limit = #"rate_limit: {name: a, requests: 5, key: "${map:counted}", burst: 10, max_delay: 2s}"#
         #expect(imported.yaml.contains(limit), "\(imported.yaml)")
         #expect(imported.yaml.contains(#"location: "${map:moved}""#))
         #expect(imported.yaml.contains(#"X-Inside: "${map:inside}""#))
@@ -104,7 +104,10 @@ import Testing
                 server b 10.0.0.2:80
             """
         )
-        #expect(other.yaml.contains("rate_limit: {requests: 20, per: 10s, key: {header: x-key}}"), "\(other.yaml)")
+        #expect(
+            other.yaml.contains("rate_limit: {name: rates, requests: 20, per: 10s, key: {header: x-key}}"),
+            "\(other.yaml)"
+        )
         #expect(
             other.configuration.pools.first { $0.name == "app" }?.hashKeyCandidates == [.head(.template("${query:id}"))]
         )

@@ -18,7 +18,7 @@ import Testing
     )
     func inheritedTryFiles(text: String) throws {
         let yaml = try server(text).yaml
-        #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {directory: /www}\n      - "), "\(yaml)")
+        #expect(yaml.contains("- match: {path_starts_with: /a}\n        files: {directory: /www}\n      - "), "\(yaml)")
     }
 
     @Test("a nested location inherits an alias in a server without a root")
@@ -159,7 +159,7 @@ import Testing
             "location /admin { auth_basic A; auth_basic_user_file /users; proxy_pass http://10.0.0.1; } "
                 + "location / { proxy_pass http://10.0.0.1; }"
         ).yaml
-        #expect(yaml.contains("- match: {path_regex: \"/admin.*\"}\n        basic_auth: "), "\(yaml)")
+        #expect(yaml.contains("- match: {path_starts_with: /admin}\n        basic_auth: "), "\(yaml)")
     }
 
     @Test(

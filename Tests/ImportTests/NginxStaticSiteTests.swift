@@ -127,7 +127,11 @@ import Testing
             "location / { proxy_pass http://10.0.0.1; } location /media/ { alias /srv/m/; } location /pages { alias /srv/p; }"
         )
         let all = try routes(of: imported)
-        #expect(all.map(\.match.path) == [.exact("/media"), .prefix("/media"), .prefix("/pages"), nil])
+        #expect(
+            all.map(\.match.path) == [
+                .exact("/media"), .prefix("/media"), .prefix("/pages"), .startsWith("/pages"), nil,
+            ]
+        )
         #expect(all.first?.target == all.last?.target, "\(imported.yaml)")
     }
 
@@ -288,8 +292,11 @@ import Testing
     @Test(arguments: [
         ("location ~ html$ { root /other; }", "1 changed location ~ html$"),
         ("index /top.html;", "1 changed index /top.html"),
-        ("if ($uri ~ html) { return 403; }", "1 changed if ($uri ~ html)"),
-        ("location ~ html$ { if ($http_user_agent ~ bot) { return 403; } }", "1 changed if ($http_user_agent ~ bot)"),
+        ("if ($uri ~ html) { return 403; }", "1 unprotected if ($uri ~ html)"),
+        (
+            "location ~ html$ { if ($http_user_agent ~ bot) { return 403; } }",
+            "1 unprotected if ($http_user_agent ~ bot)"
+        ),
         ("location = / { root /other; }", "1 changed location = /"),
         ("deny all; location /a { allow all; try_files $uri /top.html; }", "1 returns501 try_files $uri /top.html"),
     ])

@@ -51,7 +51,7 @@ import Testing
             ("location /a { rewrite ^ /b; return 403; } location / { PASS; }", "returns 501"),
             ("location ~ ^/(.*) { if ($http_a ~ b) { return 403; } PASS/$1; }", "the location's regex"),
             ("rewrite ^/a$ /b?c=d redirect;", "/b?c=d${map:"),
-            ("location /a { PASS/d; } location / { PASS/d/; }", "path_prefix: /a}"),
+            ("location /a { PASS/d; } location / { PASS/d/; }", "path_starts_with: /a}"),
             ("location / { proxy_set_header Host $server_name; PASS; }", "set rewrite.host"),
             ("location / { proxy_set_header X-Forwarded-Host $server_name; PASS; }", "the requested host in"),
             ("auth_request /a; location = /a { proxy_set_header Role x; PASS; }", "for the auth service"),
@@ -111,7 +111,7 @@ import Testing
         let acl = "\nacl named hdr(a) b"
         #expect(
             try site("http-request \(change)\nhttp-request \(reader)\(acl)").remarks == [
-                "5 changed http-request \(reader)"
+                "5 \(reader.hasPrefix("deny") ? "unprotected" : "changed") http-request \(reader)"
             ]
         )
         #expect(try site("http-request \(reader)\nhttp-request \(change)\(acl)").remarks == [])

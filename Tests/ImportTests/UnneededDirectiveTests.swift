@@ -56,7 +56,7 @@ import Testing
             of: NginxDirectiveTable.rulesByDirective,
             families: NginxDirectiveTable.rulesByDirectivePrefix,
             by: all.filter { !upstreams.contains($0) }.map { ($0.name, $0.arguments) },
-            neverUnneeded: ["auth_jwt_type", "http2", "modsecurity"]
+            neverUnneeded: ["auth_jwt_type", "http2", "modsecurity", "more_clear_headers", "more_clear_input_headers"]
         )
         expectCoverage(
             of: NginxDirectiveTable.upstreamRules,
