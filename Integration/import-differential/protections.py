@@ -76,8 +76,9 @@ class GuardedSite(Site):
 
     def nginx_tls_server(self, name: str, is_default: bool, proxy: str) -> list[str]:
         lines = [f"server {{ listen unix:{self.socket}{' ssl default_server' if is_default else ''}; server_name {name}.example;"]
-        certificate = self.maybe(1 if is_default else 0.4, "ssl_certificate @directory@/site.pem; ssl_certificate_key @directory@/site.pem;")
-        ca = self.maybe(1 if certificate else 0.3, f"ssl_client_certificate @directory@/{self.random.choice(['staff', 'staff', 'guest'])}.crt;")
+        pem, issuer = "@directory@/site.pem", self.random.choice(["staff", "staff", "guest"])
+        certificate = self.maybe(1 if is_default else 0.4, f"ssl_certificate {pem}; ssl_certificate_key {pem};")
+        ca = self.maybe(1 if certificate else 0.3, f"ssl_client_certificate @directory@/{issuer}.crt;")
         lines += [*certificate, *ca, f"ssl_verify_client {self.random.choice(['on', 'on', 'optional', 'off'])};"]
         return [*lines, f"location /a {{ if ($ssl_client_verify != SUCCESS) {{ return 403; }} {proxy} }} location / {{ {proxy} }} }}"]
 
@@ -90,7 +91,8 @@ class GuardedSite(Site):
             lines[1] += f" ssl crt @directory@/site.pem ca-file @directory@/staff.crt verify {pick(['required', 'optional', 'none'])}"
             lines.append("http-request deny if { path_beg /a } !{ ssl_c_used }")
         for slot, key in enumerate([] if self.uses_tls else self.random.sample(KEYS, self.random.randint(0, 2))):
-            tracking.append(" ".join([f"http-request track-sc{slot} hdr({key}) table {key}{self.seed}", *self.maybe(0.4, self.condition())]))
+            condition = "".join(self.maybe(0.4, self.condition()))
+            tracking.append(f"http-request track-sc{slot} hdr({key}) table {key}{self.seed} {condition}")
             rate = f"{{ {pick([f'sc_http_req_rate({slot})', f'sc{slot}_http_req_rate'])} gt {self.random.randint(1, 4)} }}"
             rule = " ".join(["http-request deny deny_status 429 if", rate, *self.maybe(0.1, pick(REQUEST_CONDITIONS))])
             limits[pick([0] * 10 + [1, 2])].append(rule)
@@ -101,9 +103,10 @@ class GuardedSite(Site):
         lines += self.maybe(0.3, f"http-request del-header X-Out {self.condition()}")
         lines += [f"use_backend pool{self.seed}-1 if {pick(REQUEST_CONDITIONS)}", f"default_backend pool{self.seed}-2"]
         for index in [1, 2]:
-            lines += [f"backend pool{self.seed}-{index}", *limits[index], *self.maybe(0.15, "http-request deny"), f"server a {self.backends[0]}"]
+            lines += [f"backend pool{self.seed}-{index}", *limits[index], *self.maybe(0.15, "http-request deny")]
+            lines.append(f"server a {self.backends[0]}")
         for name, period in [("unused", "10ms"), *zip(KEYS, ["1h", "2h"], strict=True)]:
-            lines += [f"backend {name}{self.seed}", f"stick-table type string size 1k expire 2h store conn_rate(10ms),http_req_rate({period})"]
+            lines += [f"backend {name}{self.seed}", f"stick-table type string size 1k store conn_rate(10ms),http_req_rate({period})"]
         return lines
 
     def condition(self, choices: list[str] = REQUEST_CONDITIONS) -> str:

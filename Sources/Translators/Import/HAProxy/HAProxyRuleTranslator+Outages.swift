@@ -5,7 +5,9 @@ extension HAProxyRuleTranslator {
     /// The most `use_backend` rules that may require a pool to be up, since each repeats the rules after it.
     private static let maxRulesRequiringPools: Int = 4
 
-    /// The condition of any rule. Only those that send a response test for outages, since others need the negation too.
+    /// The condition of any rule.
+    ///
+    /// Only those that send a response test for outages, since others need the negation too.
     func condition(ofRule line: HAProxyLine) -> ConditionExpression {
         let responds: Bool = ["redirect", "request return", "request deny"].contains(where: line.keyword.hasSuffix)
         return responds && section.listenerKind == .http

@@ -5,7 +5,9 @@ final class ImportedLimits {
     private var namesByIdentity: [[String]: String] = [:]
     private(set) var originsByName: [String: ImportedRoute.SourceDirective] = [:]
 
-    /// Adds a name to a limit. Limits share a name if their counter, `variant` and settings are equal.
+    /// Adds a name to a limit.
+    ///
+    /// Limits share a name if their counter, `variant` and settings are equal.
     func naming(_ limit: Settings, counter: String, variant: String = "", origin: ImportedRoute.SourceDirective)
         -> Settings
     {
