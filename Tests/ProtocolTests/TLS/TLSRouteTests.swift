@@ -31,7 +31,8 @@ struct TLSRouteTests {
         try await secured(["{request_headers: {set: {x-tls: '${tls:version} ${tls:sni}'}}, pool: main}"]) {
             node,
             backend in
-            #expect(try OpenSSLClient(node.port, name: "B.example", ["-tls1_2"]).get("/").status == 200)
+            let client = try OpenSSLClient(node.port, name: "B.example", ["-tls1_2"])
+            #expect(try client.get("/").status == 200)
             #expect(backend.requests.last?.values("x-tls") == ["TLSv1.2 b.example"])
         }
     }
