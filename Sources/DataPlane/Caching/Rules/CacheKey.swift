@@ -35,11 +35,14 @@ package struct CacheKey: Hashable, Sendable {
 /// The request headers that select among the responses for one key (RFC 9111 section 4.1).
 final class Vary: Sendable {
     let names: [String]
+    /// Whether the names of the request's credentials select too, so that a member gets no guest's page.
+    private let usesCredentialNames: Bool
     private let spellings: [HeaderNameSet]
 
-    /// Returns nil if there are no names.
-    init?(_ names: Set<String>) {
-        guard !names.isEmpty else { return nil }
+    /// Returns nil if nothing selects.
+    init?(_ names: Set<String>, usesCredentialNames: Bool) {
+        guard !names.isEmpty || usesCredentialNames else { return nil }
+        self.usesCredentialNames = usesCredentialNames
         self.names = names.sorted()
         self.spellings = self.names.map { HeaderNameSet([$0]) }
     }
@@ -65,6 +68,7 @@ final class Vary: Sendable {
                 previous = line.name
             }
         }
+        if self.usesCredentialNames { CredentialNames.append(of: request, to: &bytes) }
         return CacheKey(route: key.route, bytes: bytes)
     }
 }

@@ -21,12 +21,6 @@ package final class RequestRules: Sendable {
         "x-original-url", "x-original-uri", "x-rewrite-url", "x-original-host", "x-host", "x-http-host-override",
         "x-http-method-override", "x-http-method", "x-method-override",
     ])
-    /// The parts of header names that suggest credentials.
-    private static let credentialWords: HeaderNameSet = HeaderNameSet([
-        "cookie", "authorization", "auth", "authentication", "authenticated", "token", "authtoken", "accesstoken",
-        "apitoken", "key", "apikey", "session", "sessionid", "user", "userid", "username", "email", "jwt", "secret",
-        "password", "cert",
-    ])
     private static let forwardingPrefix: HeaderNameSet = HeaderNameSet(["x-forwarded-"])
     /// The variables that differ between clients, requests or nodes, and would prevent all hits.
     private static let unkeyedVariables: [Template.Variable] = [
@@ -71,6 +65,7 @@ package final class RequestRules: Sendable {
             case .xForwardedHost, .xForwardedProto, .xForwardedPort, .xForwardedPrefix:
                 // Only Apus and trusted proxies write these, always in one spelling.
                 if !self.unkeyedNames.contains(line.name) { key += UnsafeRawBufferPointer(rebasing: head[line.range]) }
+            case .forwarded where !self.replacedNames.contains(line.name): ForwardedSite.append(line.value, to: &key)
             case let known:
                 let isRoutine: Bool = known == .xForwardedFor || known == .xRealIP || known == .cdnLoop
                 let isKeyed: Bool = !isRoutine && self.read(line, into: &traits) || self.keyedNames.contains(line.name)
@@ -87,26 +82,16 @@ package final class RequestRules: Sendable {
     private func read(_ line: HeaderLines.Line, into traits: inout Traits) -> Bool {
         let name: UnsafeRawBufferPointer = line.name
         if line.isNamed("accept"), line.value.begins(with: "text/event-stream") { traits.wantsStream = true }
-        if line.isNamed("user-agent") || name.begins(with: "accept") || name.begins(with: "sec-") { return false }
+        if CredentialNames.isExempt(name) { return false }
         if line.isNamed("if-none-match") || line.isNamed("if-modified-since") {
             traits.hasValidators = true
         } else if line.isNamed("range") || name.begins(with: "if-") {
             traits.isRestricted = true
         } else if !self.replacedNames.contains(name) {
             if Self.overrideNames.contains(name) { traits.hasOverride = true }
-            if Self.suggestsCredentials(name) { traits.hasCredentials = true }
+            if CredentialNames.suggestsCredentials(name) { traits.hasCredentials = true }
         }
         return Self.forwardingPrefix.contains(UnsafeRawBufferPointer(rebasing: name.prefix(12)))
-    }
-
-    private static func suggestsCredentials(_ name: UnsafeRawBufferPointer) -> Bool {
-        var rest: Slice<UnsafeRawBufferPointer> = name[...]
-        while !rest.isEmpty {
-            let word = rest.prefix { UInt8(ascii: "a")...UInt8(ascii: "z") ~= ASCII.lowercased($0) }
-            if self.credentialWords.contains(UnsafeRawBufferPointer(rebasing: word)) { return true }
-            rest = rest.dropFirst(word.count + 1)
-        }
-        return false
     }
 }
 
@@ -121,7 +106,7 @@ extension [UInt8] {
 }
 
 extension UnsafeRawBufferPointer {
-    fileprivate func begins(with lowercase: StaticString) -> Bool {
+    func begins(with lowercase: StaticString) -> Bool {
         ASCII.equals(Self(rebasing: self.prefix(lowercase.utf8CodeUnitCount)), lowercase: Self(lowercase))
     }
 }

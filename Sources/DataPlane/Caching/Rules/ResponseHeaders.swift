@@ -8,6 +8,11 @@ struct ResponseHeaders {
         "application/x-ndjson", "application/ndjson", "application/jsonl", "application/json-seq",
         "application/stream+json",
     ]
+    private static let assetTypes: [String] = [
+        "image/", "audio/", "video/", "font/", "application/font-", "application/x-font-", "text/css",
+        "text/javascript",
+        "application/javascript", "application/x-javascript", "application/wasm",
+    ]
 
     private(set) var control: CacheControl = CacheControl()
     /// The directives for CDNs, which can only restrict this cache.
@@ -42,6 +47,9 @@ struct ResponseHeaders {
         self.forbidsBuffering || Self.streamTypes.contains(where: self.contentType.hasPrefix)
             || !self.hasLength && Self.sequenceTypes.contains(where: self.contentType.hasPrefix)
     }
+
+    /// Whether the body is an image, a media file, a font, a style sheet or a script.
+    var isAsset: Bool { Self.assetTypes.contains(where: self.contentType.hasPrefix) }
 
     /// Whether a header for proxies or CDNs forbids caching, whatever `Cache-Control` allows.
     var forbidsProxies: Bool {

@@ -8,6 +8,7 @@ package struct StorageRules: Sendable {
         package let freshness: Freshness
         package let tags: [String]
         let varyNames: Set<String>
+        let variesByCredentials: Bool
     }
 
     private static let storableStatuses: Set<Int> = [200, 203, 204, 301, 302, 303, 307, 308, 404, 410]
@@ -51,7 +52,9 @@ package struct StorageRules: Sendable {
         guard let tags = CacheGroups.parse(headers.groups.joined(separator: ",")) else { throw .invalidGroups }
         let freshness: Freshness = try self.freshness(headers, status, hasCredentials, now: now, unixSeconds)
         guard freshness.isShareable || freshness.fallbackUntil > 0 || headers.hasValidator else { throw .expired }
-        return Terms(freshness: freshness, tags: tags, varyNames: headers.varyNames)
+        // Each set of cookies would otherwise store all assets again.
+        let varies: Bool = hasCredentials && !(status == 200 && headers.isAsset)
+        return Terms(freshness: freshness, tags: tags, varyNames: headers.varyNames, variesByCredentials: varies)
     }
 
     private func freshness(

@@ -46,7 +46,10 @@ package final class CacheEntry: Sendable {
     ) {
         // A 304 may name fewer headers or tags than the body depends on.
         let confirmed: CacheEntry? = fetch.expired?.response.body === response.body ? fetch.expired : nil
-        self.vary = Vary(terms.varyNames.union(confirmed?.vary?.names ?? []))
+        self.vary = Vary(
+            terms.varyNames.union(confirmed?.vary?.names ?? []),
+            usesCredentialNames: terms.variesByCredentials
+        )
         self.purgeKeys = Array(Set(purgeKeys + (confirmed?.purgeKeys.prefix(4 * CacheGroups.maxCount) ?? [])))
         self.key = self.vary?.variant(of: fetch.key, for: request).compacted ?? fetch.key
         (self.response, self.freshness) = (response, terms.freshness)

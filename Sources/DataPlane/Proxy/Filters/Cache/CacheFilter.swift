@@ -14,6 +14,7 @@ final class CacheFilter: HTTPFilter {
     let addsStatus: Bool
     private let requestRules: RequestRules
     private let authenticates: Bool
+    private let removesCertificate: Bool
 
     /// Returns nil if the route does not cache.
     init?(_ route: Route, of listener: Listener, cache: ResponseCache) {
@@ -29,6 +30,7 @@ final class CacheFilter: HTTPFilter {
             route.requestHeaders,
             identityHeaders: route.authentication?.identityHeaders ?? []
         )
+        self.removesCertificate = route.requestHeaders.remove.contains("x-forwarded-client-cert")
         self.authenticates =
             switch route.authentication {
             case .open?, nil: false
@@ -62,7 +64,10 @@ final class CacheFilter: HTTPFilter {
             key += "destination: \(address.address.text) \(address.port)\r\n".utf8
         }
         var traits: RequestRules.Traits = self.requestRules.read(head, appendingTo: &key)
-        if context.hasSessionHeader(head) { traits.hasCredentials = true }
+        if context.hasSessionHeader(head) {
+            traits.hasCredentials = true
+            key.appendLine("sticky header", UnsafeRawBufferPointer("yes"))
+        }
         if traits.hasOverride { throw .overrideHeader }
         for variable in self.requestRules.keyedVariables {
             TemplateVariableResolver(request: request).withValue(of: variable) { value, _ in
@@ -71,7 +76,14 @@ final class CacheFilter: HTTPFilter {
             }
             if request.mapEvaluator?.budget.isRouteMatchAborted == true { throw .mapLimit }
         }
-        if self.authenticates || request.certificateIdentity?.hasCertificate == true { traits.hasCredentials = true }
+        // A trusted proxy's certificate names no visitor.
+        if request.certificateIdentity?.hasCertificate == true,
+            !self.removesCertificate || request.trustedProxies == nil
+        {
+            traits.hasCredentials = true
+            key.appendLine("certificate", UnsafeRawBufferPointer("yes"))
+        }
+        if self.authenticates { traits.hasCredentials = true }
         if traits.hasCredentials { key.appendLine("credentials", UnsafeRawBufferPointer("yes")) }
         return traits
     }
