@@ -1,9 +1,10 @@
 package import ApusConfiguration
 import Synchronization
 
-/// A complete response body, in the buffers of the data plane; it counts its memory with a ``MemoryCharge``.
+/// A complete response body, in the buffers of the data plane.
 package protocol CacheBody: AnyObject, Sendable {
     var length: Int { get }
+    var charge: MemoryCharge { get }
 }
 
 /// A response as the backend sent it, without what belongs to one client or connection.

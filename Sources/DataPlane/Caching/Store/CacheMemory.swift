@@ -14,6 +14,7 @@ package final class CacheMemory: Sendable {
     private let limit: Atomic<Int> = Atomic(0)
     private let used: Atomic<Int> = Atomic(0)
     fileprivate let fetching: Atomic<Int> = Atomic(0)
+    fileprivate let sending: Atomic<Int> = Atomic(0)
 
     init(grant: any MemoryGrant) { self.grant = grant }
 
@@ -26,6 +27,12 @@ package final class CacheMemory: Sendable {
 
     /// The part of ``usedBytes`` that unfinished bodies and their read-ahead hold.
     package var fetchBytes: Int { self.fetching.load(ordering: .relaxed) }
+
+    /// The part of ``usedBytes`` in large bodies that clients are receiving, which no eviction can free.
+    var sendingBytes: Int { self.sending.load(ordering: .relaxed) }
+
+    /// Whether a new body may be stored, or could let slow downloads take over the cache.
+    package func admitsBody(length: Int) -> Bool { length <= 1 << 20 || self.sendingBytes < self.effectiveCapacity / 2 }
 
     package var maxBodyBytes: Int { min(16 << 20, self.capacity / 16) }
 
@@ -43,10 +50,11 @@ package final class CacheMemory: Sendable {
 
 /// Bytes that count against the cache while this object lives, so also while an evicted body is still being sent.
 ///
-/// Only its fetch changes it, before anything else can see it, which makes the unchecked conformance sound.
+/// Only its fetch resizes it, before anything else can see it, which makes the unchecked conformance sound.
 package final class MemoryCharge: @unchecked Sendable {
     private let memory: CacheMemory
     private var isFetching: Bool = true
+    private let senders: Atomic<Int> = Atomic(0)
 
     package var bytes: Int = 0 {
         didSet {
@@ -58,6 +66,14 @@ package final class MemoryCharge: @unchecked Sendable {
     package init(_ memory: CacheMemory) { self.memory = memory }
 
     deinit { self.settle(at: 0) }
+
+    package var hasSenders: Bool { self.senders.load(ordering: .relaxed) > 0 }
+
+    /// Counts a transfer of the finished body that begins (1) or ends (-1).
+    package func countSender(_ change: Int) {
+        let (old, new): (Int, Int) = self.senders.add(change, ordering: .relaxed)
+        if old == 0 || new == 0 { self.memory.sending.add(change * self.bytes, ordering: .relaxed) }
+    }
 
     /// Sets the size of the finished body, which no longer counts among the fetches.
     package func settle(at bytes: Int) {

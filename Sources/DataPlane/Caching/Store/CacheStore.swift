@@ -103,7 +103,9 @@ package final class CacheStore: Sendable {
     package func shrink() -> Bool {
         while self.memory.room < 0 {
             let hasEvicted: Bool = self.inventory.withLock { inventory in
-                guard let slot = inventory.order.nextVictim() else { return false }
+                guard let slot = inventory.order.nextVictim(sendingBytes: self.memory.sendingBytes) else {
+                    return false
+                }
                 if slot.entry != nil { inventory.evictions += 1 }
                 inventory.turnover += slot.queuedWeight
                 self.remove(slot, from: &inventory)

@@ -51,19 +51,28 @@ struct EvictionOrder {
     }
 
     /// Returns the slot to evict, which the caller must remove; nil if there are none.
-    mutating func nextVictim() -> CacheSlot? {
+    ///
+    /// Bodies that are being sent, which hold `sendingBytes`, are skipped, since their eviction would free nothing.
+    mutating func nextVictim(sendingBytes: Int) -> CacheSlot? {
         var spared: Int = 0
-        while let slot = self.small.weight * 9 >= self.main.weight ? self.small.oldest : self.main.oldest {
-            guard spared < Self.maxSpared, slot.spendUse() else {
+        // From this slot to its end, the main queue has only bodies that are being sent.
+        var firstSkipped: CacheSlot?
+        while true {
+            let main: CacheSlot? = self.main.oldest === firstSkipped ? nil : self.main.oldest
+            let prefersSmall: Bool = self.small.weight * 9 >= self.main.weight - sendingBytes
+            guard let slot = prefersSmall ? self.small.oldest ?? main : main ?? self.small.oldest else { return nil }
+            if slot.entry?.response.body.charge.hasSenders == true {
+                firstSkipped = firstSkipped ?? slot
+            } else if spared < Self.maxSpared, slot.spendUse() {
+                (spared, firstSkipped) = (spared + 1, nil)
+            } else {
                 if !slot.isInMainQueue { self.addGhost(of: slot) }
                 return slot
             }
-            spared += 1
             self.remove(slot)
             slot.isInMainQueue = true
             self.append(slot)
         }
-        return nil
     }
 
     private mutating func append(_ slot: CacheSlot) {

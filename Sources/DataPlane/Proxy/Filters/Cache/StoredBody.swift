@@ -7,17 +7,21 @@ import NIOCore
 final class StoredBody: CacheBody, BufferedBody {
     /// The approximate bytes that the objects of a body, and of each block, take.
     private static let overhead: Int = 144
+    /// The largest body whose transfers are not counted, so that small hits share no counter.
+    private static let maxUncountedLength: Int = 64 << 10
 
     let blocks: [ByteBuffer]
     let length: Int
     let wasChunked: Bool
-    private let charge: MemoryCharge
+    let charge: MemoryCharge
 
     fileprivate init(_ blocks: [ByteBuffer], wasChunked: Bool, charge: MemoryCharge) {
         (self.blocks, self.wasChunked, self.charge) = (blocks, wasChunked, charge)
         self.length = blocks.reduce(0) { $0 + $1.readableBytes }
         charge.settle(at: blocks.reduce(Self.overhead) { $0 + $1.capacity + Self.overhead })
     }
+
+    func countSender(_ change: Int) { if self.length > Self.maxUncountedLength { self.charge.countSender(change) } }
 }
 
 /// Copies a backend's response body out of the receive buffers, within the cache's memory.
@@ -78,6 +82,7 @@ final class BodyCollector {
 
     private func reserve(_ length: UInt64) throws(CacheDetail) {
         guard length <= self.store.memory.maxBodyBytes else { throw .tooLarge }
+        guard self.store.memory.admitsBody(length: Int(length)) else { throw .memory }
         self.charge.bytes = self.headBytes + max(Int(length), self.blocks.count * Self.blockSize + self.tail.capacity)
         guard self.store.makeRoomForFetches() else { throw .memory }
     }

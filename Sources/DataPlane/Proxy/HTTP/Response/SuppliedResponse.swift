@@ -9,6 +9,9 @@ protocol BufferedBody: AnyObject {
     var blocks: [ByteBuffer] { get }
     /// Whether the backend sent the body without a length, which filters must treat alike each time.
     var wasChunked: Bool { get }
+
+    /// Counts a transfer that begins (1) or ends (-1), unless it copies the body at once.
+    func countSender(_ change: Int)
 }
 
 /// A response that a filter provides in a backend's place, and that is rewritten like a backend's.
@@ -75,7 +78,7 @@ extension Exchange {
 
 /// Iterates over a range of a buffered body.
 private struct BodyCursor {
-    private let body: any BufferedBody
+    let body: any BufferedBody
     private var index: Int = 0
     private var offset: Int
     private(set) var length: Int
@@ -105,7 +108,12 @@ private final class SuppliedBodySource: ResponseBodySource {
 
     private var cursor: BodyCursor
 
-    init(_ cursor: BodyCursor) { self.cursor = cursor }
+    init(_ cursor: BodyCursor) {
+        self.cursor = cursor
+        cursor.body.countSender(1)
+    }
+
+    deinit { self.cursor.body.countSender(-1) }
 
     var remainingLength: Int { self.cursor.length }
     var isWaitingForData: Bool { false }
