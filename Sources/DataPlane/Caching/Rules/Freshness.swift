@@ -16,5 +16,5 @@ package struct Freshness: Sendable, Equatable {
     }
 
     /// Whether the response could ever serve another request without a revalidation.
-    var isShareable: Bool { self.refreshableUntil > 0 }
+    package var isShareable: Bool { self.refreshableUntil > 0 }
 }

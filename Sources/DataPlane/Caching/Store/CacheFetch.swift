@@ -16,6 +16,8 @@ package final class CacheFetch: Sendable {
         case complete(CacheEntry)
         /// The response cannot be stored, and so probably neither can the next one.
         case unshareable
+        /// A 304 for the client's own validators shows that the whole response could be stored.
+        case storable
         case failed
         /// The fetch says nothing about the response, for example because its client has left.
         case abandoned
@@ -26,7 +28,7 @@ package final class CacheFetch: Sendable {
         case ended(Outcome)
     }
 
-    /// How long after the start of a fetch other requests wait for it, in nanoseconds.
+    /// How long after the start of a fetch its waiters look for another way, in nanoseconds.
     package static let maxWait: UInt64 = 5 * Freshness.second
 
     let key: CacheKey
@@ -35,22 +37,34 @@ package final class CacheFetch: Sendable {
     /// The stored response that this fetch is to replace or confirm.
     package let expired: CacheEntry?
     package let kind: Kind
+    /// Whether the request drops the client's validators, to get a response that is known to be storable.
+    package let dropsValidators: Bool
     let startedAt: UInt64
     /// The number of the last purge before the fetch began.
     let lastPurge: UInt64
     private let state: Mutex<State> = Mutex(.running(waiters: []))
 
-    init(key: CacheKey, variantKey: CacheKey?, expired: CacheEntry?, kind: Kind, lastPurge: UInt64, now: UInt64) {
+    init(
+        key: CacheKey,
+        variantKey: CacheKey?,
+        expired: CacheEntry?,
+        kind: Kind,
+        isStorable: Bool,
+        lastPurge: UInt64,
+        now: UInt64
+    ) {
+        self.dropsValidators = kind != .unchanged && (isStorable || expired != nil)
         self.key = key.compacted
         self.variantKey = variantKey?.compacted ?? self.key
         (self.expired, self.kind, self.lastPurge, self.startedAt) = (expired, kind, lastPurge, now)
     }
 
-    /// The time at which all waiters go to the backend themselves.
+    /// The time at which the waiters get a stale response, or at least one of them goes to the backend.
     package var deadline: UInt64 { self.startedAt + Self.maxWait }
 
-    package func hasWaiters(at now: UInt64) -> Bool {
-        now < self.deadline
+    func hasWaiters(at now: UInt64) -> Bool {
+        // At the deadline, the waiters need a moment to move to the next fetch.
+        now < self.deadline + Freshness.second
             && self.state.withLock { if case .running(let waiters) = $0 { !waiters.isEmpty } else { false } }
     }
 
@@ -68,6 +82,16 @@ package final class CacheFetch: Sendable {
             }
         }
         if let outcome { waiter(outcome) }
+    }
+
+    /// Gives the current waiters the outcome of another fetch for the same key.
+    func releaseWaiters(with outcome: Outcome) {
+        let released: [@Sendable (Outcome) -> Void] = self.state.withLock { state in
+            guard case .running(let waiters) = state else { return [] }
+            state = .running(waiters: [])
+            return waiters
+        }
+        for waiter in released { waiter(outcome) }
     }
 
     func wakeWaiters(with outcome: Outcome) {

@@ -10,6 +10,8 @@ final class CacheSlot: @unchecked Sendable {
         case variants(Vary)
         /// The last response could not be stored, so requests do not wait for each other.
         case unshareable
+        /// There is no response, as after a purge, but the next one can probably be stored.
+        case storable
     }
 
     private static let maxUses: UInt8 = 3
@@ -35,13 +37,18 @@ final class CacheSlot: @unchecked Sendable {
 
     var entry: CacheEntry? { if case .entry(let entry) = self.content { entry } else { nil } }
 
+    /// Whether the key is known to be no long poll or stream, and to have a response that requests can share.
+    var isStorable: Bool { if case .storable = self.content { true } else { self.entry?.isWorthWaiting == true } }
+
+    var isUnshareable: Bool { if case .unshareable = self.content { true } else { false } }
+
     /// The approximate memory use in bytes, including the table's and without the body's.
     var cost: Int {
         let own: Int = 304 + self.key.bytes.count
         return switch self.content {
         case .entry(let entry): own + entry.cost
         case .variants(let vary): own + vary.cost
-        case .unshareable: own
+        case .unshareable, .storable: own
         }
     }
 

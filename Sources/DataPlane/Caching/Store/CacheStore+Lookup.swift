@@ -6,6 +6,8 @@ extension CacheStore {
     package enum Role {
         /// It waits for a running fetch, or else starts one that others may wait for.
         case waiter
+        /// Its first wait has timed out, so it takes a stale response, and waits on only for a key that is storable.
+        case lateWaiter
         /// It has waited enough, and starts a fetch in any case.
         case fetcher
         /// It goes to the backend unchanged, as HEAD and range requests do.
@@ -25,6 +27,8 @@ extension CacheStore {
     private static let minRefreshInterval: UInt64 = Freshness.second
     /// How long after a failed fetch the backends are assumed to be failing still.
     private static let failureTime: UInt64 = 60 * Freshness.second
+    /// How long a body may have been arriving at a fetch's deadline, before the waiters would rather stream it.
+    private static let slowBodyTime: UInt64 = Freshness.second
 
     /// Looks up a request; `request` is the head that the backend would receive.
     package func lookUp(_ key: CacheKey, request: UnsafeRawBufferPointer, as role: Role, now: UInt64) -> Lookup {
@@ -59,32 +63,45 @@ extension CacheStore {
         // Read the number first, so that a revalidation cannot miss a purge that the check below does not see.
         let lastPurge: UInt64 = self.lastPurge
         let expired: CacheEntry? = slot?.entry.flatMap { self.isPurged($0) ? nil : $0 }
-        let running: CacheFetch? = shard.fetches[variantKey ?? key]
+        let shared: SharedFetches? = shard.fetches[variantKey ?? key]
+        let running: CacheFetch? = shared?.latest
+        let isOverdue: Bool = running.map { now >= $0.deadline || role == .lateWaiter } ?? false
+        let hasFallback: Bool = expired.map { now < $0.freshness.fallbackUntil } ?? false
+        let isStorable: Bool = slot?.isStorable == true
         func begin(_ kind: CacheFetch.Kind) -> CacheFetch {
             let fetch: CacheFetch = CacheFetch(
                 key: key,
                 variantKey: variantKey,
                 expired: expired,
                 kind: kind,
+                isStorable: isStorable,
                 lastPurge: lastPurge,
                 now: now
             )
-            if kind == .shared { shard.fetches[fetch.variantKey] = fetch }
+            if kind == .shared { shard.fetches[fetch.variantKey, default: SharedFetches(latest: fetch)].latest = fetch }
             return fetch
         }
 
         if let expired {
             let isFailing: Bool = slot?.failedAt.map { running != nil || now < $0 + Self.failureTime } ?? false
-            if now < expired.freshness.refreshableUntil || isFailing && now < expired.freshness.fallbackUntil {
+            if now < expired.freshness.refreshableUntil || hasFallback && (isFailing || isOverdue) {
                 let isDue: Bool = running == nil && slot?.failedAt.map { now >= $0 + Self.minRefreshInterval } ?? true
                 return .stale(expired, refresh: isDue ? begin(.shared) : nil, hidesFailure: isFailing)
             }
         }
-        let isMarked: Bool = slot.map { $0.entry == nil && now < $0.fetchedAt + Self.unshareableTime } ?? false
+        let isMarked: Bool = slot.map { $0.isUnshareable && now < $0.fetchedAt + Self.unshareableTime } ?? false
         guard role != .passer, !isMarked else { return .fetch(begin(.unchanged)) }
-        guard slot?.entry?.isWorthWaiting != false else { return .fetch(begin(.unshared)) }
-        if let running, role == .waiter, now < running.deadline { return .wait(running) }
-        return .fetch(begin(running == nil ? .shared : .unshared))
+        guard slot?.entry?.isWorthWaiting != false else {
+            // Nobody waits for this fetch, but its deadline shows when to serve the stale response.
+            return .fetch(begin(running == nil && hasFallback ? .shared : .unshared))
+        }
+        guard let running else { return .fetch(begin(.shared)) }
+        guard role != .fetcher else { return .fetch(begin(.unshared)) }
+        guard isOverdue else { return .wait(running) }
+        let hasSlowBody: Bool = shared?.bodyStartedAt.map { now >= $0 + Self.slowBodyTime } ?? false
+        guard isStorable, !hasSlowBody else { return .fetch(begin(.unshared)) }
+        // Each deadline starts one more fetch, so that one hung backend does not block everyone.
+        return now < running.deadline ? .wait(running) : .fetch(begin(.shared))
     }
 
     /// Whether a request that has waited for a fetch may have its response.
@@ -98,7 +115,12 @@ extension CacheStore {
         lastPurge: UInt64
     ) -> Bool {
         entry.freshness.isShareable && entry.key == entry.vary?.variant(of: fetch.key, for: request) ?? fetch.key
-            && (fetch.lastPurge >= lastPurge || !self.isPurged(entry))
+            && !self.isPurged(entry, before: lastPurge)
+    }
+
+    /// Whether an entry is purged, possibly by a purge with at most this number.
+    package func isPurged(_ entry: CacheEntry, before lastPurge: UInt64) -> Bool {
+        entry.checkedPurge.load(ordering: .relaxed) < lastPurge && self.isPurged(entry)
     }
 
     /// Returns the expired response to serve in place of a fetch's failure, if `stale-if-error` allows one.

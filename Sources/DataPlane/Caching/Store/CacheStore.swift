@@ -4,11 +4,18 @@ import Synchronization
 ///
 /// A lookup locks one shard at a time. A change takes the eviction lock first, and then its shard's.
 package final class CacheStore: Sendable {
+    /// The fetches for one key that other requests may wait for.
+    struct SharedFetches {
+        /// The newest one, which has the waiters.
+        var latest: CacheFetch
+        /// When the first of them began to receive a body.
+        var bodyStartedAt: UInt64?
+    }
+
     final class Shard: Sendable {
         struct State {
             var slots: [CacheKey: CacheSlot] = [:]
-            /// The fetches that other requests may wait for.
-            var fetches: [CacheKey: CacheFetch] = [:]
+            var fetches: [CacheKey: SharedFetches] = [:]
         }
 
         let state: Mutex<State> = Mutex(State())
@@ -24,8 +31,8 @@ package final class CacheStore: Sendable {
     }
 
     private static let shardCount: Int = 32
-    /// The least time between two sweeps for each entry, in nanoseconds, which keeps them to a few percent of a core.
-    private static let sweepIntervalPerEntry: UInt64 = 50_000
+    /// The least time between two sweeps for each slot, in nanoseconds, which keeps them to a few percent of a core.
+    private static let sweepIntervalPerSlot: UInt64 = 50_000
 
     package let memory: CacheMemory
     let purges: PurgeRecords = PurgeRecords()
@@ -35,7 +42,7 @@ package final class CacheStore: Sendable {
     package init(grant: any MemoryGrant) { self.memory = CacheMemory(grant: grant) }
 
     // The slots retain their neighbors.
-    deinit { self.removeSlots { _, _ in true } }
+    deinit { self.freeSlots { _ in true } }
 
     func shard(of key: CacheKey) -> Shard { self.shards[key.digest & (Self.shardCount - 1)] }
 
@@ -48,32 +55,60 @@ package final class CacheStore: Sendable {
         self.memory.fetchBytes <= self.memory.effectiveCapacity / 4 && self.shrink()
     }
 
-    /// Applies the outcome of a fetch, and wakes its waiters.
+    /// Whether any request waits for the response that a fetch will bring.
+    package func isAwaited(_ fetch: CacheFetch, now: UInt64) -> Bool {
+        let latest: CacheFetch? = self.shard(of: fetch.variantKey).state.withLock {
+            $0.fetches[fetch.variantKey]?.latest
+        }
+        return fetch.hasWaiters(at: now) || fetch.kind == .shared && latest?.hasWaiters(at: now) == true
+    }
+
+    /// Records that a fetch has received a storable head.
+    package func beginBody(of fetch: CacheFetch, now: UInt64) {
+        guard fetch.kind == .shared else { return }
+        self.shard(of: fetch.variantKey).state.withLock { shard in
+            if shard.fetches[fetch.variantKey]?.bodyStartedAt == nil {
+                shard.fetches[fetch.variantKey]?.bodyStartedAt = now
+            }
+        }
+    }
+
+    /// Applies the outcome of a fetch, and wakes the requests that wait for its key.
     package func end(_ fetch: CacheFetch, _ outcome: CacheFetch.Outcome, now: UInt64) {
+        var isStored: Bool = false
         switch outcome {
         case .complete(let entry) where !self.isPurged(entry):
+            isStored = true
             self.put(.entry(entry), at: entry.key, from: fetch)
             if let vary = entry.vary { self.put(.variants(vary), at: fetch.key, from: fetch) }
         case .unshareable where !self.hasRecentMark(for: fetch):
             self.put(.unshareable, at: fetch.variantKey, from: fetch)
+        case .storable: self.put(.storable, at: fetch.variantKey, from: fetch)
         case .complete, .unshareable, .failed, .abandoned: break
         }
-        self.shard(of: fetch.variantKey).state.withLock { shard in
+        let other: CacheFetch? = self.shard(of: fetch.variantKey).state.withLock { shard in
             if case .failed = outcome, let slot = shard.slots[fetch.variantKey], slot.entry === fetch.expired {
                 slot.failedAt = now
             }
-            guard let running = shard.fetches[fetch.variantKey] else { return }
-            // A fetch that hangs while a later one succeeds must not keep requests from collapsing.
-            let isOvertaken: Bool = if case .complete = outcome { running.deadline <= fetch.startedAt } else { false }
-            if running === fetch || isOvertaken { shard.fetches[fetch.variantKey] = nil }
+            guard let latest = shard.fetches[fetch.variantKey]?.latest else { return nil }
+            // A fetch that hangs while another succeeds must not hold up requests after the next expiry or purge.
+            let isOvertaken: Bool = isStored && (fetch.kind == .shared || latest.deadline <= fetch.startedAt)
+            if latest === fetch || isOvertaken {
+                shard.fetches[fetch.variantKey] = nil
+            } else if fetch.kind == .shared {
+                shard.fetches[fetch.variantKey]?.bodyStartedAt = nil
+            }
+            if case .abandoned = outcome { return nil }
+            return latest !== fetch && (fetch.kind == .shared || isStored) ? latest : nil
         }
+        other?.releaseWaiters(with: outcome)
         fetch.wakeWaiters(with: outcome)
     }
 
     /// Whether the key was just marked as unshareable, so that its many requests need not take the eviction lock.
     private func hasRecentMark(for fetch: CacheFetch) -> Bool {
         self.shard(of: fetch.variantKey).state.withLock { shard in
-            guard let slot = shard.slots[fetch.variantKey], case .unshareable = slot.content else { return false }
+            guard let slot = shard.slots[fetch.variantKey], slot.isUnshareable else { return false }
             return fetch.startedAt < slot.fetchedAt + Freshness.second
         }
     }
@@ -83,6 +118,8 @@ package final class CacheStore: Sendable {
         self.inventory.withLock { inventory in
             self.shard(of: key).state.withLock { shard in
                 guard shard.slots[key]?.fetchedAt ?? 0 <= fetch.startedAt else { return }
+                // A 304 shows less than a whole response, which may for example have been too large.
+                if case .storable = content, shard.slots[key] != nil { return }
                 // Removing the old key lets the table, the slot and the entry share one buffer.
                 let known: CacheSlot? = shard.slots.removeValue(forKey: key)
                 let slot: CacheSlot = known ?? CacheSlot(key: key)
@@ -156,7 +193,7 @@ package final class CacheStore: Sendable {
         self.purges.isRotationDue(at: now)
             || self.inventory.withLock {
                 $0.lastSweep.purge != self.lastPurge
-                    && now >= $0.lastSweep.time + UInt64($0.entries) * Self.sweepIntervalPerEntry
+                    && now >= $0.lastSweep.time + UInt64($0.order.count) * Self.sweepIntervalPerSlot
             }
     }
 
@@ -165,19 +202,25 @@ package final class CacheStore: Sendable {
     /// It visits every entry, and so must not run on an event loop.
     package func sweep(now: UInt64, isRouteGone: (Int) -> Bool) {
         self.inventory.withLock { $0.lastSweep = (self.lastPurge, now) }
-        self.removeSlots { key, entry in isRouteGone(key.route) || entry.map(self.isPurged) == true }
+        self.freeSlots(isRouteGone: isRouteGone)
         if self.purges.isRotationDue(at: now) { self.purges.rotate(at: now) }
     }
 
-    private func removeSlots(where isObsolete: (CacheKey, CacheEntry?) -> Bool) {
+    /// Removes the slots of routes that are gone, and leaves at most a mark of each purged entry.
+    private func freeSlots(isRouteGone: (Int) -> Bool) {
         for shard in self.shards {
             // Each lock is held only briefly, since event loops need it too.
             for key in shard.state.withLock({ Array($0.slots.keys) }) {
                 let entry: CacheEntry? = shard.state.withLock { $0.slots[key]?.entry }
-                guard isObsolete(key, entry) else { continue }
+                let isGone: Bool = isRouteGone(key.route)
+                guard isGone || entry.map(self.isPurged) == true else { continue }
                 self.inventory.withLock { inventory in
                     guard let slot = shard.state.withLock({ $0.slots[key] }), slot.entry === entry else { return }
-                    self.remove(slot, from: &inventory)
+                    guard !isGone, slot.isStorable else { return self.remove(slot, from: &inventory) }
+                    self.count(slot, -1, in: &inventory)
+                    shard.state.withLock { _ in slot.content = .storable }
+                    inventory.order.reweigh(slot)
+                    self.count(slot, 1, in: &inventory)
                 }
             }
         }

@@ -30,7 +30,7 @@ struct EvictionOrder {
     private var main: Queue = Queue()
     /// The hashes of keys that recently left the small queue unused, in two generations.
     private var ghosts: (current: Set<Int32>, previous: Set<Int32>) = ([], [])
-    private var count: Int = 0
+    private(set) var count: Int = 0
 
     mutating func insert(_ slot: CacheSlot) {
         let ghost: Int32 = Int32(truncatingIfNeeded: slot.key.digest)

@@ -46,7 +46,7 @@ final class CacheFill: ResponseObserver {
     /// Runs the fetch as part of the client's exchange.
     func observe(_ context: FilterContext) {
         self.hasClient = true
-        if self.fetch.kind != .unchanged, self.fetch.expired != nil || self.responder.traits.hasValidators {
+        if self.fetch.dropsValidators, self.fetch.expired != nil || self.responder.traits.hasValidators {
             context.upstreamHead = self.fetchHead
         }
         context.observeResponse(with: self)
@@ -71,8 +71,12 @@ final class CacheFill: ResponseObserver {
         guard case .awaitingHead = self.state else { return nil }
         let (parsed, now): (ResponseHead, UInt64) = (context.worker.parser.response, context.worker.now)
         let isFailure: Bool = StorageRules.isFailure(parsed.status)
-        if parsed.status == 304, self.fetch.kind != .unchanged, let expired = self.fetch.expired {
-            return self.revalidate(expired.response, with: head, context)
+        if parsed.status == 304, self.fetch.kind != .unchanged {
+            if let expired = self.fetch.expired { return self.revalidate(expired.response, with: head, context) }
+            // Without the mark, clients that only poll would never fill the cache.
+            let isStorable: Bool = (try? self.terms(status: 200, head: head, context))?.freshness.isShareable == true
+            self.end(isStorable ? .storable : .unshareable, .status, context)
+            return nil
         }
         if isFailure, self.filter.store.fallback(for: self.fetch, now: now) != nil { return self.fail(context) }
         guard context.method == .get, !Self.conditionalStatuses.contains(parsed.status) else {
@@ -86,6 +90,7 @@ final class CacheFill: ResponseObserver {
             self.state = .downloading(
                 Download(status: parsed.status, head: shared, terms: terms, body: body, startedAt: now)
             )
+            self.filter.store.beginBody(of: self.fetch, now: now)
         } catch {
             self.end(isFailure ? .failed : .unshareable, error, context)
         }
@@ -127,7 +132,7 @@ final class CacheFill: ResponseObserver {
     func outlivesClient(_ context: FilterContext) -> Bool {
         if case .ended = self.state { return false }
         if self.isRefresh { return !self.isStream(after: Self.maxStreamTime, context) }
-        if self.fetch.hasWaiters(at: context.worker.now) { return true }
+        if self.filter.store.isAwaited(self.fetch, now: context.worker.now) { return true }
         // Nobody needs the response yet, so it must not keep a backend from other requests.
         guard let pool = context.pool?.current, !pool.settings.abortsOnClientHalfClose,
             pool.shared.queuedRequestCount == 0

@@ -6,9 +6,6 @@ import Statistics
 
 /// One request on a caching route: finds its response, waits for another request's fetch, or starts a ``CacheFill``.
 final class CacheLookup: FilterState {
-    /// How often a request waits: for the first response, and then for its own variant.
-    private static let maxWaits: Int = 2
-
     var filter: CacheFilter?
     // The buffers are reused, and written again before each use.
     private(set) var key: [UInt8] = []
@@ -55,7 +52,7 @@ final class CacheLookup: FilterState {
             return .supply(responder.respond(with: entry, as: .stale, context))
         case .wait(let fetch):
             context.logFields.cacheResult = .collapsed
-            self.wait = FetchWait(for: fetch, after: self.wait, lastPurge: store.lastPurge, context)
+            self.wait = FetchWait(for: fetch, after: self.wait, in: store, context)
             return .suspended
         case .fetch(let fetch):
             context.logFields.cacheResult = .miss
@@ -69,11 +66,7 @@ final class CacheLookup: FilterState {
         guard context.method == .get, !self.traits.isRestricted, !self.traits.wantsStream else { return .passer }
         // The response is probably private, and then only the client's own validators can save its transfer.
         guard !self.traits.hasCredentials || !self.traits.hasValidators else { return .passer }
-        guard let wait = self.wait else { return .waiter }
-        return switch wait.outcome {
-        case .complete?, .abandoned?: wait.count < Self.maxWaits ? .waiter : .fetcher
-        case .unshareable?, .failed?, nil: .fetcher
-        }
+        return self.wait?.role ?? .waiter
     }
 
     /// Adds `Cache-Status` (RFC 9211) to a backend's response; ``CacheResponder`` does so for stored ones.
@@ -95,43 +88,5 @@ final class CacheLookup: FilterState {
         self.wait.take()?.cancel()
         self.fill.take()?.hasClient = false
         self.filter = nil
-    }
-}
-
-/// A request's wait for a fetch, which may run on another event loop.
-///
-/// Confined to the request's event loop, which makes the unchecked conformance sound.
-private final class FetchWait: @unchecked Sendable {
-    let fetch: CacheFetch
-    /// The number of the last purge before the request's first wait.
-    let lastPurge: UInt64
-    /// The number of waits so far, including this one.
-    let count: Int
-    /// Nil if the wait has not ended, or has timed out.
-    private(set) var outcome: CacheFetch.Outcome?
-    private let deadline: UInt64
-    private var request: SuspendedDispatch?
-    private var timer: Scheduled<Void>?
-
-    init(for fetch: CacheFetch, after previous: FetchWait?, lastPurge: UInt64, _ context: FilterContext) {
-        let (loop, now): (any EventLoop, UInt64) = (context.worker.eventLoop, context.worker.now)
-        (self.fetch, self.lastPurge) = (fetch, previous?.lastPurge ?? lastPurge)
-        (self.count, self.deadline) = (1 + (previous?.count ?? 0), previous?.deadline ?? now + CacheFetch.maxWait)
-        self.request = context.suspendDispatch()
-        let end: UInt64 = max(now, min(self.deadline, fetch.deadline))
-        self.timer = loop.scheduleTask(in: .nanoseconds(Int64(end - now))) { self.end(nil) }
-        fetch.whenEnded { outcome in loop.execute { self.end(outcome) } }
-    }
-
-    func cancel() {
-        self.request = nil
-        self.timer.take()?.cancel()
-    }
-
-    private func end(_ outcome: CacheFetch.Outcome?) {
-        guard let request = self.request else { return }
-        self.cancel()
-        self.outcome = outcome
-        request.resume()
     }
 }
