@@ -7,6 +7,7 @@ package enum CacheDetail: String, Error, CaseIterable {
     case connectionAuth = "connection-auth"
     case overrideHeader = "override-header"
     case mapLimit = "map-limit"
+    case precondition
 
     // The response head.
     case status

@@ -78,7 +78,7 @@ package struct StorageRules: Sendable {
         if let limit = self.settings.maxTTL { remaining = min(remaining, limit) }
         if let limit = headers.accelExpires { remaining = min(remaining, .seconds(limit)) }
 
-        let allowsStale: Bool = !control.mustRevalidate && !control.noCache
+        let allowsStale: Bool = !control.mustRevalidate && !control.noCache && !Self.isFailure(status)
         let usesConfiguredWindows: Bool = !hasCredentials && control.sharedMaxAge == nil && lifetime != 0
         func end(_ backendWindow: Int?, _ configuredWindow: Duration?) -> UInt64 {
             let window: Duration? =

@@ -27,6 +27,8 @@ final class CacheFill: ResponseObserver {
     private static let maxStreamTime: UInt64 = 30_000_000_000
     /// The statuses that depend on the range or the preconditions of one request.
     private static let conditionalStatuses: Set<Int> = [206, 304, 412, 416]
+    /// The statuses that blame one request, and so do not show that a page was withdrawn.
+    private static let requestErrors: Set<Int> = [400, 408, 413, 414, 431]
 
     var hasClient: Bool = false
     private var isRefresh: Bool = false
@@ -83,7 +85,11 @@ final class CacheFill: ResponseObserver {
             self.end(.abandoned, context.method == .get ? .status : .method, context)
             return nil
         }
+        let isRequestError: Bool = Self.requestErrors.contains(parsed.status)
         do throws(CacheDetail) {
+            if isRequestError, let expired = self.fetch.expired, expired.response.status != parsed.status {
+                throw .status
+            }
             let terms: StorageRules.Terms = try self.terms(status: parsed.status, head: head, context)
             let shared: [UInt8] = CacheHeads.shared(head, date: context.worker.httpDate())
             let body: BodyCollector = try BodyCollector(parsed.framing, headBytes: shared.count, in: self.filter.store)
@@ -92,7 +98,7 @@ final class CacheFill: ResponseObserver {
             )
             self.filter.store.beginBody(of: self.fetch, now: now)
         } catch {
-            self.end(isFailure ? .failed : .unshareable, error, context)
+            self.end(isFailure ? .failed : isRequestError ? .abandoned : .unshareable, error, context)
         }
         return nil
     }
@@ -202,9 +208,9 @@ final class CacheFill: ResponseObserver {
     /// Ends the fetch as failed, and returns the stale response for the client, if there is one.
     private func fail(_ context: FilterContext) -> SuppliedResponse? {
         self.end(.failed, nil, context)
-        guard self.hasClient, let entry = self.filter.store.fallback(for: self.fetch, now: context.worker.now) else {
-            return nil
-        }
+        guard self.hasClient, let entry = self.filter.store.fallback(for: self.fetch, now: context.worker.now),
+            !self.responder.failsPrecondition(entry, context)
+        else { return nil }
         context.pool?.current.metrics.hiddenFailures &+= 1
         return self.responder.respond(with: entry, as: .stale, context)
     }

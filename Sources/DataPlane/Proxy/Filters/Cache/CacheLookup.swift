@@ -45,9 +45,11 @@ final class CacheLookup: FilterState {
         let responder: CacheResponder = CacheResponder(request: request, traits: self.traits)
         switch lookup {
         case .fresh(let entry):
+            if responder.failsPrecondition(entry, context) { break }
             return .supply(responder.respond(with: entry, as: self.wait == nil ? .hit : .collapsed, context))
         case .stale(let entry, let refresh, let hidesFailure):
             if let refresh { CacheFill(refresh, for: responder, url: self.url, filter: filter).refresh(context) }
+            if responder.failsPrecondition(entry, context) { break }
             if hidesFailure { context.pool?.current.metrics.hiddenFailures &+= 1 }
             return .supply(responder.respond(with: entry, as: .stale, context))
         case .wait(let fetch):
@@ -60,6 +62,8 @@ final class CacheLookup: FilterState {
             self.fill?.observe(context)
             return .forward
         }
+        context.logFields = FilterLogFields(cacheResult: .bypass, cacheDetail: .precondition)
+        return .forward
     }
 
     private func role(_ context: FilterContext) -> CacheStore.Role {

@@ -10,6 +10,15 @@ struct CacheResponder {
     let request: ByteBuffer
     let traits: RequestRules.Traits
 
+    /// Whether the request insists on another version, which the backend may have (RFC 9111 section 4.3.2).
+    @inline(__always)
+    func failsPrecondition(_ entry: CacheEntry, _ context: FilterContext) -> Bool {
+        self.traits.isRestricted
+            && entry.response.head.withUnsafeBytes {
+                self.evaluatePreconditions(entry.response, $0, context) == .preconditionFailed
+            }
+    }
+
     func respond(with entry: CacheEntry, as result: CacheResult, _ context: FilterContext) -> SuppliedResponse {
         self.respond(with: entry.response, age: entry.freshness.age(at: context.worker.now), as: result, context)
     }
@@ -27,8 +36,7 @@ struct CacheResponder {
             case .partial(let range):
                 head.writeBytes(CacheHeads.partial(stored, range, of: response.body.length))
                 offset = range.lowerBound
-            case .preconditionFailed:
-                head.writeStaticString("HTTP/1.1 412 Precondition Failed\r\nContent-Length: 0\r\n")
+            case .preconditionFailed: preconditionFailure("only a backend may respond with 412")
             case .rangeNotSatisfiable:
                 head.writeStaticString("HTTP/1.1 416 Range Not Satisfiable\r\nContent-Length: 0\r\n")
                 head.writeString("Content-Range: bytes */\(response.body.length)\r\n")
