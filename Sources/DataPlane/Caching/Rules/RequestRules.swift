@@ -54,10 +54,15 @@ package final class RequestRules: Sendable {
         self.replacedNames = HeaderNameSet(replaced.map(\.name))
     }
 
+    /// Returns the target in a request head.
+    package static func target(of head: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        let space: UInt8 = UInt8(ascii: " ")
+        return UnsafeRawBufferPointer(rebasing: head.drop { $0 != space }.dropFirst().prefix { $0 != space })
+    }
+
     /// Appends the target and the keyed headers of a request head to `key`, and returns the request's traits.
     package func read(_ head: UnsafeRawBufferPointer, appendingTo key: inout [UInt8]) -> Traits {
-        let target = head.drop { $0 != UInt8(ascii: " ") }.dropFirst().prefix { $0 != UInt8(ascii: " ") }
-        key.appendLine("target", UnsafeRawBufferPointer(rebasing: target))
+        key.appendLine("target", Self.target(of: head))
         var traits: Traits = Traits()
         for line in HeaderLines(head) {
             switch line.knownHeader {

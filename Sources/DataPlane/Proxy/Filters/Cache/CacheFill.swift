@@ -226,9 +226,17 @@ final class CacheFill: ResponseObserver {
     }
 
     private func store(_ response: CachedResponse, _ terms: StorageRules.Terms, _ context: FilterContext) {
-        let keys: [PurgeKey] = self.url.purgeKeys(tags: terms.tags, pool: context.pool)
-        let entry: CacheEntry = self.responder.request.withUnsafeReadableBytes {
-            CacheEntry(response, terms: terms, purgeKeys: keys, fetch: self.fetch, request: $0, now: context.worker.now)
+        if !terms.tags.isEmpty { self.filter.cache.recordGroups(from: context.poolName) }
+        let entry: CacheEntry = self.responder.request.withUnsafeReadableBytes { head in
+            let keys: [PurgeKey] = self.url.purgeKeys(tags: terms.tags, upstream: head, pool: context.pool)
+            return CacheEntry(
+                response,
+                terms: terms,
+                purgeKeys: keys,
+                fetch: self.fetch,
+                request: head,
+                now: context.worker.now
+            )
         }
         self.end(.complete(entry), self.filter.store.isPurged(entry) ? .purged : nil, context)
     }

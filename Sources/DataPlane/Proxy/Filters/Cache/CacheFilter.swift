@@ -7,6 +7,7 @@ import Routing
 
 /// Serves a route's requests from the node's cache; ``CacheLookup`` handles each request.
 final class CacheFilter: HTTPFilter {
+    let cache: ResponseCache
     let store: CacheStore
     let identity: RouteIdentity
     let storageRules: StorageRules
@@ -22,7 +23,7 @@ final class CacheFilter: HTTPFilter {
         let responses: ResponseSettings = route.responseSettings.inheriting(from: listener.responseSettings)
         let changes: Route.HeaderChanges = route.responseHeaders
         let removesCookies: Bool = changes.remove.contains("set-cookie")
-        self.store = cache.store
+        (self.cache, self.store) = (cache, cache.store)
         self.identity = cache.routes.identity(of: route, listener: listener.name, responses: responses)
         self.storageRules = StorageRules(responses.cache ?? CacheSettings(), removesSetCookie: removesCookies)
         self.addsStatus = !(changes.remove + changes.set.map(\.name)).contains { $0.lowercased() == "cache-status" }

@@ -38,15 +38,21 @@ struct RequestURL {
         if !self.forwardedHosts.isEmpty { self.forwardedHosts.withUnsafeBytes { key.appendLine("public hosts", $0) } }
     }
 
-    /// Returns all keys that purge the response.
-    func purgeKeys(tags: [String], pool: PerLoopPoolState?) -> [PurgeKey] {
+    /// Returns all keys that purge the response; `upstream` is the head that the backend receives.
+    func purgeKeys(tags: [String], upstream: UnsafeRawBufferPointer, pool: PerLoopPoolState?) -> [PurgeKey] {
         let target: String = String(decoding: self.target, as: UTF8.self)
-        var keys: [PurgeKey] = [self.exactKey(pool: pool)] + self.groupKeys(tags, pool: pool) + tags.map { .tag($0) }
-        let forwarded: [ArraySlice<UInt8>] = self.forwardedHosts.split { ", \t".utf8.contains($0) }
-        for host in Set([self.authority[...]] + forwarded.prefix(Self.maxForwardedHosts)) {
-            keys += PurgeKey.matching(host: String(decoding: host, as: UTF8.self), target: target)
-        }
+        var keys: [PurgeKey] = self.exactKeys(upstream: upstream, pool: pool)
+        keys += self.groupKeys(tags, pool: pool) + tags.map { .tag($0) }
+        for host in self.hosts(with: upstream) { keys += PurgeKey.matching(host: host, target: target) }
         return keys
+    }
+
+    /// Returns the routed host and those that trusted proxies report, including in this head's `Forwarded`.
+    func hosts(with head: UnsafeRawBufferPointer) -> Set<String> {
+        var forwarded: [ArraySlice<UInt8>] = self.forwardedHosts.split { ", \t".utf8.contains($0) }
+        if !self.forwardedHosts.isEmpty { forwarded += ForwardedSite.hosts(in: head) }
+        let hosts: [ArraySlice<UInt8>] = [self.authority[...]] + forwarded.prefix(Self.maxForwardedHosts)
+        return Set(hosts.map { String(decoding: $0, as: UTF8.self) })
     }
 
     /// The keys by which an application purges its tags, within its host and its tenant.
@@ -58,12 +64,20 @@ struct RequestURL {
         return tags.map { PurgeKey.tag("\(tenant)\n\($0)", host: host) }
     }
 
-    /// The key by which an unsafe request deletes its exact URL, which never leaves this process.
-    func exactKey(pool: PerLoopPoolState?) -> PurgeKey {
+    /// The keys by which an unsafe request deletes its exact URL, which never leave this process.
+    ///
+    /// A route may rewrite the query, so the URL counts with both the client's and the backend's.
+    func exactKeys(upstream: UnsafeRawBufferPointer, pool: PerLoopPoolState?) -> [PurgeKey] {
+        let query = RequestRules.target(of: upstream).drop { $0 != UInt8(ascii: "?") }
+        let rewritten: [UInt8] = Array(self.target.prefix { $0 != UInt8(ascii: "?") }) + query
+        return (rewritten == self.target ? [rewritten] : [rewritten, self.target]).map { self.exactKey($0, pool: pool) }
+    }
+
+    private func exactKey(_ target: [UInt8], pool: PerLoopPoolState?) -> PurgeKey {
         var hasher: Hasher = Hasher()
         hasher.combine(Self.tenant(of: pool))
         self.authority.map(ASCII.lowercased).withUnsafeBytes { hasher.combine(bytes: $0) }
-        self.target.withUnsafeBytes { hasher.combine(bytes: $0) }
+        target.withUnsafeBytes { hasher.combine(bytes: $0) }
         return PurgeKey(localHash: hasher.finalize())
     }
 

@@ -8,6 +8,7 @@ import Synchronization
 /// A node's response cache, which all listeners share and which outlives reloads.
 final class ResponseCache: Sendable {
     private static let maxDefaultCapacity: Int = 256 << 20
+    private static let maxPoolsWithGroups: Int = 16_384
 
     let store: CacheStore
     let routes: RouteIdentity.Registry = RouteIdentity.Registry()
@@ -15,11 +16,28 @@ final class ResponseCache: Sendable {
     /// Passes an application's purge on to the other members.
     let invalidationHandler: Mutex<(@Sendable ([PurgeKey]) -> Void)?> = Mutex(nil)
     private let configuredCapacity: Int?
+    /// The names of the pools that have sent a cache group header.
+    private let poolsWithGroups: Mutex<Set<String>> = Mutex([])
 
     init(capacity: Int? = nil) {
         self.configuredCapacity = capacity
         self.store = CacheStore(grant: self.budget)
     }
+
+    /// Applies an application's purge, and sends it to the other members without waiting for them.
+    func purgeEverywhere(_ keys: [PurgeKey]) {
+        self.store.purge(keys)
+        self.invalidationHandler.withLock { $0 }?(keys)
+    }
+
+    func recordGroups(from pool: String?) {
+        guard let pool else { return }
+        self.poolsWithGroups.withLock {
+            if $0.insert(pool).inserted, $0.count > Self.maxPoolsWithGroups { $0 = [pool] }
+        }
+    }
+
+    func hasSeenGroups(from pool: String) -> Bool { self.poolsWithGroups.withLock { $0.contains(pool) } }
 
     /// Derives the capacity from the node's memory limit.
     func setMemoryLimit(_ bytes: Int) {
