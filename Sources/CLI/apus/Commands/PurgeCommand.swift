@@ -37,6 +37,7 @@ struct PurgeCommand: ParsableCommand {
 
     func run() throws {
         let report: PurgeReport = try admin.withClient { try $0.purge(request) }
+        for warning in request.warnings { Console.printError("apus: warning: \(warning)") }
         if let gone = report.presumedGone {
             Console.printError(
                 TextSanitizer.sanitize("apus: warning: not purged, presumed gone: \(Self.describe(gone))")

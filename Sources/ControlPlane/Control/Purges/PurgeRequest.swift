@@ -61,6 +61,25 @@ package struct PurgeRequest: Sendable, Encodable {
         return all ? [.all] : keys
     }
 
+    /// The arguments that are valid, but probably do not purge what was meant.
+    package var warnings: [String] {
+        guard !all else {
+            let hasOthers: Bool = !(urls + prefixes + tags).isEmpty
+            return hasOthers ? ["'all' purges every host, whatever else is named; to purge one site, use a prefix"] : []
+        }
+        func isInvisible(_ scalar: Unicode.Scalar) -> Bool {
+            scalar.properties.isWhitespace || scalar.properties.isDefaultIgnorableCodePoint
+        }
+        var warnings: [String] = []
+        for url in urls + prefixes where url.unicodeScalars.contains(where: isInvisible) {
+            warnings.append("URL \(Self.quoted(url)) contains a Unicode space or an invisible character; type it again")
+        }
+        for tag in tags where tag.contains(where: { $0 == "*" || $0 == "," }) {
+            warnings.append("tag \(Self.quoted(tag)) is neither a pattern nor a list; name each tag separately")
+        }
+        return warnings
+    }
+
     /// A short description without queries, which may hold secrets.
     package var summary: String {
         guard !all else { return "everything" }
@@ -107,11 +126,14 @@ package struct PurgeReport: Sendable, JSONFieldCodable {
     package var notReached: [String] = []
     /// The members that were not waited for, because they have been unreachable for too long.
     package var presumedGone: [String]?
+    /// The request's ``PurgeRequest/warnings``, if it has any.
+    var warnings: [String]?
 
     package init() {}
 
     package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
         try json.field("not_reached", &notReached)
         try json.optionalField("presumed_gone", &presumedGone)
+        try json.optionalField("warnings", &warnings)
     }
 }

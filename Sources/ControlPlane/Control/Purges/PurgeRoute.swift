@@ -10,7 +10,9 @@ enum PurgeRoute {
         let route = MutatingAdminRoutes.commandRoute(.POST, .exactly(path)) { request in
             do {
                 let command: PurgeRequest = try parse(request.body)
-                return try .json(await purge(command.keys())).confirming("purge \(command.summary)")
+                var report: PurgeReport = try await purge(command.keys())
+                if !command.warnings.isEmpty { report.warnings = command.warnings }
+                return try .json(report).confirming("purge \(command.summary)")
             } catch let error as PurgeRequest.Invalid {
                 throw ControlServerRouter.Rejection(.badRequest, error.message)
             }

@@ -20,7 +20,7 @@ package struct PurgeKey: Hashable, Sendable {
     /// Matches every response.
     package static let all = PurgeKey(rawValue: 0)
 
-    /// Matches a host and path, with any scheme, port and query.
+    /// Matches a host and path, with any scheme, port and query, and with or without a trailing slash.
     package static func url(host: String, target: String) -> PurgeKey {
         key(.url, host: normalized(host: host), segments(of: target).joined(separator: [slash]))
     }
@@ -46,8 +46,9 @@ package struct PurgeKey: Hashable, Sendable {
         let (host, segments) = (normalized(host: host), segments(of: target))
         let depth = min(segments.count { !$0.isEmpty }, maxPrefixSegments)
         var keys: [PurgeKey] = []
-        keys.reserveCapacity(2 + depth)
-        keys.append(key(.url, host: host, segments.joined(separator: [slash])))
+        keys.reserveCapacity(3 + depth)
+        let path: [UInt8] = Array(segments.filter { !$0.isEmpty }.joined(separator: [slash]))
+        keys += [key(.url, host: host, path), key(.url, host: host, path + [slash])]
         for count in 0...depth { keys.append(key(.prefix, host: host, segments[..<count].joined(separator: [slash]))) }
         return keys
     }
