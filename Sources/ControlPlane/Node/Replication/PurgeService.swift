@@ -21,6 +21,7 @@ final class PurgeService: Service {
         var purges: [Source: Int] = [:]
         var resets: Int = 0
         var logThrottle: LogThrottle<Source> = LogThrottle()
+        var rejectionThrottle: LogThrottle<String> = LogThrottle(maxKeys: 16)
     }
 
     private static let topic: MemberRPC.Topic = MemberRPC.Topic("purge", isConfidential: false)
@@ -38,6 +39,7 @@ final class PurgeService: Service {
     init(_ proxy: ProxyServer, _ context: Node.ClusterContext) {
         (self.proxy, self.rpc, self.logger) = (proxy, context.rpc, context.logger)
         proxy.onCacheInvalidation { [weak self] in _ = self?.publish($0, from: .application) }
+        proxy.onRejectedPurge { [weak self] in self?.log($0) }
         self.rpc.registerHandler(for: Self.topic) { (request: PurgeMessage) -> PurgeMessage in
             self.withCurrentMembers { state in
                 let (response, effect) = state.machine.respond(to: request)
@@ -89,6 +91,17 @@ final class PurgeService: Service {
             for source in Source.allCases { report.cache?.purgesBySource[source.rawValue] = state.purges[source] ?? 0 }
             report.cache?.resets = state.resets
         }
+    }
+
+    private func log(_ purge: RejectedPurge) {
+        guard self.state.withLockedValue({ $0.rejectionThrottle.allow(purge.reason, at: .now - self.start) }) else {
+            return
+        }
+        let fields: [String: String] = ["client": purge.client, "url": purge.url, "reason": purge.reason]
+        self.logger.warning(
+            "rejected a PURGE request; the cache may serve outdated pages",
+            metadata: fields.mapValues { .string(TextSanitizer.sanitize($0, maxBytes: 200)) }
+        )
     }
 
     private func publish(_ keys: [PurgeKey], from source: Source) -> UInt64 {

@@ -26,6 +26,9 @@ struct HTTPFilterChainDryRun {
         case is CORSPreflightFilter: return self.record(filterName: "cors", filter.onRequest(request, context))
         case is CompressionFilter: return self.record(filterName: "compression", filter.onRequest(request, context))
         case is CacheFilter: return filter.onRequest(request, context)
+        case let filter as PurgeFilter:
+            return filter.verdict(for: request).map { self.record(filterName: "purge_from", .respond($0.response)) }
+                ?? .next
         case is StaticFileFilter:
             self.results.append(.init(name: "files", result: "looks up the requested file"))
             return filter.onRequest(request, context)

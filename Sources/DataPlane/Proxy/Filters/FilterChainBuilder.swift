@@ -27,6 +27,8 @@ struct FilterChainBuilder {
                 hasChallengeRoute: derived.hasACMEChallengeRoute
             ),
             self.limiterFactory.banEnforcer.map { AddressBanFilter($0, limits: limits) },
+            // One edit causes a burst of purges, and an application repeats none that a limit rejects.
+            PurgeFilter(resources.cache, listener: listener),
         ]
         filters += Self.filters(
             for: limits,

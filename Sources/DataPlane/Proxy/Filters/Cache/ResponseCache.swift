@@ -15,6 +15,7 @@ final class ResponseCache: Sendable {
     let budget: BufferBudget = BufferBudget()
     /// Passes an application's purge on to the other members.
     let invalidationHandler: Mutex<(@Sendable ([PurgeKey]) -> Void)?> = Mutex(nil)
+    let rejectionHandler: Mutex<(@Sendable (RejectedPurge) -> Void)?> = Mutex(nil)
     private let configuredCapacity: Int?
     /// The names of the pools that have sent a cache group header.
     private let poolsWithGroups: Mutex<Set<String>> = Mutex([])
@@ -73,6 +74,11 @@ extension ProxyServer {
     /// Sets the function that an event loop calls after it has applied an application's purge.
     package func onCacheInvalidation(_ handler: @escaping @Sendable ([PurgeKey]) -> Void) {
         self.listenerResources.cache.invalidationHandler.withLock { $0 = handler }
+    }
+
+    /// Sets the function that an event loop calls after it has rejected an application's `PURGE`.
+    package func onRejectedPurge(_ handler: @escaping @Sendable (RejectedPurge) -> Void) {
+        self.listenerResources.cache.rejectionHandler.withLock { $0 = handler }
     }
 
     /// Frees evicted and purged responses and those of removed routes, if that is due; call it every second.
