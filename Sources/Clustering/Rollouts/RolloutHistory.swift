@@ -55,6 +55,12 @@ package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
             || rollouts.contains { $0.wasRolledBack && $0.baseRevision == stableRevision }
     }
 
+    /// Whether a host that switches between these revisions undoes the first, because it failed or was rolled back.
+    package func isRollback(from served: ConfigurationRevision?, to next: ConfigurationRevision?) -> Bool {
+        served.map { !committedRevisions.contains($0) } == true
+            || rollouts.contains { $0.revision == next && $0.flags.contains(.rollback) }
+    }
+
     /// The default rollback target: the last successful revision that differs from the current one and was not rolled back.
     package var previousRevision: ConfigurationRevision? {
         guard var commit = committedRolloutInEffect else { return nil }

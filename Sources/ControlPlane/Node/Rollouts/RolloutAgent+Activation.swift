@@ -1,18 +1,16 @@
 import ApusConfiguration
+import Caching
 import Control
 import NIOConcurrencyHelpers
+import Proxy
 import Rollouts
 
 extension RolloutAgent {
     /// Switches the node to a configuration revision, and returns the errors if that fails.
-    func activate(
-        _ revision: ConfigurationRevision?,
-        of rollout: Rollout?,
-        isCommitted: Bool,
-        _ taskState: inout TaskState
-    )
-        async -> [String]
+    func activate(_ revision: ConfigurationRevision?, of history: RolloutHistory, _ taskState: inout TaskState) async
+        -> [String]
     {
+        let (rollout, isCommitted): (Rollout?, Bool) = (history.latestAttempt, revision == history.stableRevision)
         guard let configuration = self.components.rolloutLoader else { return [] }
         var next = RolloutConfigurationLoader.SelectedRevision(revision: revision, isSwitching: true)
         do throws(InvalidConfigurationError) {
@@ -36,6 +34,7 @@ extension RolloutAgent {
             )
         }
         configuration.selectedRevision.withLockedValue { [next] in $0 = next }
+        self.components.proxy.poolDefinitions.beginChange()
         let outcome = await self.components.reloader.reloadWithoutWaitingForStartup()
         let errors: [String] =
             switch outcome {
@@ -57,6 +56,12 @@ extension RolloutAgent {
             _ = await self.components.reloader.reloadWithoutWaitingForStartup()
         }
         configuration.selectedRevision.withLockedValue { [next] in $0 = errors.isEmpty ? next : present }
+        self.components.proxy.poolDefinitions.endChange(
+            from: file,
+            to: self.components.reloader.fileConfiguration,
+            isWatched: !isCommitted,
+            isRollback: history.isRollback(from: present.revision, to: revision)
+        )
         guard errors.isEmpty else { return errors }
         await self.components.certificates.update()
         taskState.previouslyServed = (present.revision?.bundleHash, file)

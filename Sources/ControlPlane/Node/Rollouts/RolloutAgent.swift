@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import Caching
 import Control
 import Gossip
 import Logging
@@ -191,6 +192,7 @@ final class RolloutAgent: Sendable {
         await self.save(known.history, &taskState)
         if present.status.servedRevision == known.history.stableRevision {
             self.banService.commitProvisionalBans()
+            self.components.proxy.poolDefinitions.endWatch()
         }
         let isBackingOff =
             taskState.lastFailure.map { $0.revision == known.desiredRevision && .now - $0.time < Self.retryDelay }
@@ -207,12 +209,7 @@ final class RolloutAgent: Sendable {
                     || isCommitted
                         && currentState().rolloutToValidate.map { $0.id != present.status.lastCheckedRolloutID } == true
             }
-            let errors = await self.activate(
-                known.desiredRevision,
-                of: known.history.latestAttempt,
-                isCommitted: isCommitted,
-                &taskState
-            )
+            let errors = await self.activate(known.desiredRevision, of: known.history, &taskState)
             // Discard the errors if the desired revision has changed meanwhile, so that they are not attributed to the
             // new revision.
             if !errors.isEmpty, currentState().desiredRevision != known.desiredRevision { return }

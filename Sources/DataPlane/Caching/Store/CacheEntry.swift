@@ -58,6 +58,9 @@ package final class CacheEntry: Sendable {
         self.checkedPurge = Atomic(fetch.lastPurge)
     }
 
+    /// Whether the entry comes from another definition of its pool than the one that a rollout is trying out.
+    func predates(_ watchedKey: PurgeKey?) -> Bool { watchedKey.map { !self.purgeKeys.contains($0) } ?? false }
+
     /// The approximate memory use in bytes, without the key and the body.
     var cost: Int { 320 + self.response.head.count + 8 * self.purgeKeys.count + (self.vary?.cost ?? 0) }
 }

@@ -39,6 +39,8 @@ package final class CacheFetch: Sendable {
     package let kind: Kind
     /// Whether the request drops the client's validators, to get a response that is known to be storable.
     package let dropsValidators: Bool
+    /// The pool's definition, if a rollout is trying it out; see ``PoolDefinitions``.
+    let watchedKey: PurgeKey?
     let startedAt: UInt64
     /// The number of the last purge before the fetch began.
     let lastPurge: UInt64
@@ -50,17 +52,21 @@ package final class CacheFetch: Sendable {
         expired: CacheEntry?,
         kind: Kind,
         isStorable: Bool,
+        watchedKey: PurgeKey?,
         lastPurge: UInt64,
         now: UInt64
     ) {
         self.dropsValidators = kind != .unchanged && (isStorable || expired != nil)
-        self.key = key.compacted
+        (self.key, self.watchedKey) = (key.compacted, watchedKey)
         self.variantKey = variantKey?.compacted ?? self.key
         (self.expired, self.kind, self.lastPurge, self.startedAt) = (expired, kind, lastPurge, now)
     }
 
     /// The time at which the waiters get a stale response, or at least one of them goes to the backend.
     package var deadline: UInt64 { self.startedAt + Self.maxWait }
+
+    /// Whether the fetch replaces a response from before the pool's watched definition.
+    package var testsDefinition: Bool { self.expired?.predates(self.watchedKey) == true }
 
     func hasWaiters(at now: UInt64) -> Bool {
         // At the deadline, the waiters need a moment to move to the next fetch.

@@ -22,8 +22,8 @@ final class CacheSlot: @unchecked Sendable {
     /// When the fetch that brought the content began.
     var fetchedAt: UInt64 = 0
 
-    /// When the last attempt to replace the entry failed; guarded by the shard's lock.
-    var failedAt: UInt64?
+    /// When the last attempt to replace the entry failed, and under which watched definition; guarded by the shard's lock.
+    var failure: (time: UInt64, watchedKey: PurgeKey?)?
 
     // Guarded by the eviction lock.
     var newer: CacheSlot?

@@ -31,7 +31,15 @@ extension CacheStore {
     private static let slowBodyTime: UInt64 = Freshness.second
 
     /// Looks up a request; `request` is the head that the backend would receive.
-    package func lookUp(_ key: CacheKey, request: UnsafeRawBufferPointer, as role: Role, now: UInt64) -> Lookup {
+    ///
+    /// With a `watchedKey`, entries from earlier definitions of the pool are served as stale, and refreshed.
+    package func lookUp(
+        _ key: CacheKey,
+        request: UnsafeRawBufferPointer,
+        as role: Role,
+        watchedKey: PurgeKey? = nil,
+        now: UInt64
+    ) -> Lookup {
         var variantKey: CacheKey?
         while true {
             var vary: Vary?
@@ -39,12 +47,13 @@ extension CacheStore {
                 let slot: CacheSlot? = shard.slots[variantKey ?? key]
                 slot?.countUse()
                 switch slot?.content {
-                case .entry(let entry) where now < entry.freshness.freshUntil && !self.isPurged(entry):
+                case .entry(let entry)
+                where now < entry.freshness.freshUntil && !self.isPurged(entry) && !entry.predates(watchedKey):
                     return .fresh(entry)
                 case .variants(let found) where variantKey == nil:
                     vary = found
                     return nil
-                default: return self.miss(key, variantKey, slot, as: role, in: &shard, now: now)
+                default: return self.miss(key, variantKey, slot, as: role, watchedKey, in: &shard, now: now)
                 }
             }
             if let lookup { return lookup }
@@ -57,13 +66,18 @@ extension CacheStore {
         _ variantKey: CacheKey?,
         _ slot: CacheSlot?,
         as role: Role,
+        _ watchedKey: PurgeKey?,
         in shard: inout Shard.State,
         now: UInt64
     ) -> Lookup {
         // Read the number first, so that a revalidation cannot miss a purge that the check below does not see.
         let lastPurge: UInt64 = self.lastPurge
         let expired: CacheEntry? = slot?.entry.flatMap { self.isPurged($0) ? nil : $0 }
-        let shared: SharedFetches? = shard.fetches[variantKey ?? key]
+        // What happens under one watched definition says nothing about another.
+        let shared: SharedFetches? = shard.fetches[variantKey ?? key].flatMap {
+            $0.latest.watchedKey == watchedKey ? $0 : nil
+        }
+        let failedAt: UInt64? = slot?.failure.flatMap { $0.watchedKey == watchedKey ? $0.time : nil }
         let running: CacheFetch? = shared?.latest
         let isOverdue: Bool = running.map { now >= $0.deadline || role == .lateWaiter } ?? false
         let hasFallback: Bool = expired.map { now < $0.freshness.fallbackUntil } ?? false
@@ -75,18 +89,26 @@ extension CacheStore {
                 expired: expired,
                 kind: kind,
                 isStorable: isStorable,
+                watchedKey: watchedKey,
                 lastPurge: lastPurge,
                 now: now
             )
-            if kind == .shared { shard.fetches[fetch.variantKey, default: SharedFetches(latest: fetch)].latest = fetch }
+            if kind == .shared {
+                shard.fetches[fetch.variantKey] = SharedFetches(latest: fetch, bodyStartedAt: shared?.bodyStartedAt)
+            }
             return fetch
         }
 
-        if let expired {
-            let isFailing: Bool = slot?.failedAt.map { running != nil || now < $0 + Self.failureTime } ?? false
+        if let expired, let slot {
+            let isFailing: Bool = failedAt.map { running != nil || now < $0 + Self.failureTime } ?? false
             if now < expired.freshness.refreshableUntil || hasFallback && (isFailing || isOverdue) {
-                let isDue: Bool = running == nil && slot?.failedAt.map { now >= $0 + Self.minRefreshInterval } ?? true
-                return .stale(expired, refresh: isDue ? begin(.shared) : nil, hidesFailure: isFailing)
+                let isDue: Bool = running == nil && failedAt.map { now >= $0 + Self.minRefreshInterval } ?? true
+                // A new definition that hangs would not time out before the rollout moves on.
+                let usualTime: UInt64 = expired.freshness.receivedAt - min(slot.fetchedAt, expired.freshness.receivedAt)
+                let hangs: Bool =
+                    shared?.bodyStartedAt == nil
+                    && running.map { $0.testsDefinition && now >= $0.deadline + 2 * usualTime } == true
+                return .stale(expired, refresh: isDue ? begin(.shared) : nil, hidesFailure: isFailing || hangs)
             }
         }
         let isMarked: Bool = slot.map { $0.isUnshareable && now < $0.fetchedAt + Self.unshareableTime } ?? false

@@ -88,7 +88,7 @@ package final class CacheStore: Sendable {
         }
         let other: CacheFetch? = self.shard(of: fetch.variantKey).state.withLock { shard in
             if case .failed = outcome, let slot = shard.slots[fetch.variantKey], slot.entry === fetch.expired {
-                slot.failedAt = now
+                slot.failure = (now, fetch.watchedKey)
             }
             guard let latest = shard.fetches[fetch.variantKey]?.latest else { return nil }
             // A fetch that hangs while another succeeds must not hold up requests after the next expiry or purge.
@@ -124,7 +124,7 @@ package final class CacheStore: Sendable {
                 let known: CacheSlot? = shard.slots.removeValue(forKey: key)
                 let slot: CacheSlot = known ?? CacheSlot(key: key)
                 if known == nil { inventory.order.insert(slot) } else { self.count(slot, -1, in: &inventory) }
-                (slot.key, slot.content, slot.fetchedAt, slot.failedAt) = (key, content, fetch.startedAt, nil)
+                (slot.key, slot.content, slot.fetchedAt, slot.failure) = (key, content, fetch.startedAt, nil)
                 shard.slots[key] = slot
                 inventory.order.reweigh(slot)
                 self.count(slot, 1, in: &inventory)

@@ -32,15 +32,19 @@ final class CacheFill: ResponseObserver {
 
     var hasClient: Bool = false
     private var isRefresh: Bool = false
+    private var countsFailure: Bool = false
     private var state: State = .awaitingHead
     private let fetch: CacheFetch
     private let responder: CacheResponder
     private let url: RequestURL
     private let filter: CacheFilter
+    /// The epoch of ``PoolDefinitions`` in which the fetch began.
+    private let epoch: Int
     private lazy var readAhead: MemoryCharge = MemoryCharge(self.filter.store.memory)
 
     init(_ fetch: CacheFetch, for responder: CacheResponder, url: RequestURL, filter: CacheFilter) {
         (self.fetch, self.responder, self.url, self.filter) = (fetch, responder, url, filter)
+        self.epoch = filter.cache.definitions.epoch
     }
 
     // MARK: Starting
@@ -55,8 +59,10 @@ final class CacheFill: ResponseObserver {
     }
 
     /// Runs the fetch in the background.
-    func refresh(_ context: FilterContext) {
-        self.isRefresh = true
+    ///
+    /// With `countsFailure`, a failure counts for the request that began it, since the page may get no other visitor.
+    func refresh(countsFailure: Bool, _ context: FilterContext) {
+        (self.isRefresh, self.countsFailure) = (true, countsFailure)
         if !context.sendInBackground(self.fetchHead, for: self) { self.end(.abandoned, nil, context) }
     }
 
@@ -228,7 +234,8 @@ final class CacheFill: ResponseObserver {
     private func store(_ response: CachedResponse, _ terms: StorageRules.Terms, _ context: FilterContext) {
         if !terms.tags.isEmpty { self.filter.cache.recordGroups(from: context.poolName) }
         let entry: CacheEntry = self.responder.request.withUnsafeReadableBytes { head in
-            let keys: [PurgeKey] = self.url.purgeKeys(tags: terms.tags, upstream: head, pool: context.pool)
+            var keys: [PurgeKey] = self.url.purgeKeys(tags: terms.tags, upstream: head, pool: context.pool)
+            keys.append(self.filter.cache.definitions.key(of: context.poolName ?? "", since: self.epoch))
             return CacheEntry(
                 response,
                 terms: terms,
@@ -244,6 +251,7 @@ final class CacheFill: ResponseObserver {
     private func end(_ outcome: CacheFetch.Outcome, _ detail: CacheDetail?, _ context: FilterContext) {
         self.state = .ended
         context.logFields.cacheDetail = detail
+        if self.countsFailure, case .failed = outcome { context.pool?.current.metrics.hiddenFailures &+= 1 }
         self.filter.store.end(self.fetch, outcome, now: context.worker.now)
     }
 }

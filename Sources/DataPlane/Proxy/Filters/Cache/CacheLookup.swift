@@ -40,7 +40,10 @@ final class CacheLookup: FilterState {
                 return .fresh(entry)
             }
             let key: CacheKey = CacheKey(route: filter.identity.number, bytes: self.key)
-            return store.lookUp(key, request: head, as: self.role(context), now: now)
+            let watchedKey: PurgeKey? =
+                filter.cache.definitions.hasWatchedPools
+                ? context.poolName.flatMap(filter.cache.definitions.watchedKey) : nil
+            return store.lookUp(key, request: head, as: self.role(context), watchedKey: watchedKey, now: now)
         }
         let responder: CacheResponder = CacheResponder(request: request, traits: self.traits)
         switch lookup {
@@ -48,7 +51,12 @@ final class CacheLookup: FilterState {
             if responder.failsPrecondition(entry, context) { break }
             return .supply(responder.respond(with: entry, as: self.wait == nil ? .hit : .collapsed, context))
         case .stale(let entry, let refresh, let hidesFailure):
-            if let refresh { CacheFill(refresh, for: responder, url: self.url, filter: filter).refresh(context) }
+            if let refresh {
+                CacheFill(refresh, for: responder, url: self.url, filter: filter).refresh(
+                    countsFailure: refresh.testsDefinition && !hidesFailure,
+                    context
+                )
+            }
             if responder.failsPrecondition(entry, context) { break }
             if hidesFailure { context.pool?.current.metrics.hiddenFailures &+= 1 }
             return .supply(responder.respond(with: entry, as: .stale, context))

@@ -11,6 +11,7 @@ final class ResponseCache: Sendable {
     private static let maxPoolsWithGroups: Int = 16_384
 
     let store: CacheStore
+    let definitions: PoolDefinitions
     let routes: RouteIdentity.Registry = RouteIdentity.Registry()
     let budget: BufferBudget = BufferBudget()
     /// Passes an application's purge on to the other members.
@@ -23,6 +24,7 @@ final class ResponseCache: Sendable {
     init(capacity: Int? = nil) {
         self.configuredCapacity = capacity
         self.store = CacheStore(grant: self.budget)
+        self.definitions = PoolDefinitions(store: self.store)
     }
 
     /// Applies an application's purge, and sends it to the other members without waiting for them.
@@ -68,6 +70,8 @@ extension BufferBudget: MemoryGrant {
 }
 
 extension ProxyServer {
+    package var poolDefinitions: PoolDefinitions { self.listenerResources.cache.definitions }
+
     /// Keeps this node from serving any matching response whose fetch has begun; callable from any thread.
     package func purgeCache(_ keys: [PurgeKey]) { self.listenerResources.cache.store.purge(keys) }
 
