@@ -12,7 +12,13 @@ struct CanaryAnalysis {
         let toleratedIncrease: Double
         /// Whether this metric can only be evaluated by comparison with nodes that still serve the old revision.
         let needsControlGroup: Bool
+        var excludesHits: Bool = false
         let count: (RequestOutcomeCounts) -> Int
+
+        /// The number of requests among which the metric counts.
+        func total(_ outcomes: RequestOutcomeCounts) -> Int {
+            max(0, outcomes.requests - (excludesHits ? outcomes.hits : 0))
+        }
     }
 
     /// The minimum number of observation intervals needed to pass or fail the canary.
@@ -35,6 +41,8 @@ struct CanaryAnalysis {
     let canaryNodeNames: Set<String>
     /// The nodes that are draining or have left, and so are expected to lose their traffic.
     var leavingNodeNames: Set<String> = []
+    /// Whether the rollout updates all hosts in one step, so that their own past is the only baseline.
+    var isOnlyStep: Bool = false
     /// The length of one observation time slice in milliseconds.
     private let timeSliceMilliseconds: UInt64
     private var timeSliceEnd: UInt64
@@ -107,24 +115,24 @@ struct CanaryAnalysis {
         let before = (own: baselineOutcomes(ofCanaries: true), others: baselineOutcomes(ofCanaries: false))
         let now = (own: canaryOutcomes, others: controlOutcomesByHost.values.reduce(RequestOutcomeCounts(), +))
         let allowsChange = flags.contains(.allowsResponseChange)
-        let signals: [CanaryMetric] = [
+        var signals: [CanaryMetric] = [
             CanaryMetric(label: "failed", toleratedIncrease: 0.005, needsControlGroup: false) {
                 allowsChange ? max(0, $0.failures - $0.configuredFailures) : $0.failures
             },
             CanaryMetric(label: "were refused", toleratedIncrease: 0.02, needsControlGroup: true) {
                 allowsChange ? 0 : $0.clientErrors
             },
-            Self.slowRequestMetric(of: now.own, relativeTo: [before.own, now.others]),
         ]
+        if let slow = slowRequestMetric(before: before.own, others: now.others) { signals.append(slow) }
         let deviations = signals.map {
             standardDeviationsAboveLimit(of: $0, beforeRollout: before, controlOutcomes: now.others)
         }
         let fail = isFinalEvaluation ? Self.zScoreThresholds.failAtDeadline : Self.zScoreThresholds.fail
         var found = zip(signals, deviations).filter { $1 > fail }.map { metric, _ in
             func rate(_ all: RequestOutcomeCounts) -> String {
-                all.requests == 0 ? "no requests" : Self.formatPercent(Self.rate(of: metric, in: all))
+                metric.total(all) == 0 ? "no requests" : Self.formatPercent(Self.rate(of: metric, in: all))
             }
-            return "\(metric.count(now.own)) of \(now.own.requests) requests \(metric.label), \(rate(now.own)); "
+            return "\(metric.count(now.own)) of \(metric.total(now.own)) requests \(metric.label), \(rate(now.own)); "
                 + "on other hosts \(rate(now.others)), and before the rollout \(rate(before.own))"
         }
         let reasons = now.own.errorCountsByReason.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(4)
@@ -194,7 +202,7 @@ struct CanaryAnalysis {
         beforeRollout: (own: RequestOutcomeCounts, others: RequestOutcomeCounts),
         controlOutcomes: RequestOutcomeCounts
     ) -> Double {
-        let control = beforeRollout.own.requests + controlOutcomes.requests
+        let control = metric.total(beforeRollout.own) + metric.total(controlOutcomes)
         guard control >= Self.minBaselineRequests || !metric.needsControlGroup, metric.count(canaryOutcomes) >= 3 else {
             return -.infinity
         }
@@ -206,7 +214,7 @@ struct CanaryAnalysis {
             baseline * 1.25 + metric.toleratedIncrease + 2
             * (baseline * (1 - baseline) / Double(max(1, control))).squareRoot()
         let kept = canaryOutcomesByTimeSlice.map {
-            (found: Double(metric.count($0)), allowed: limit * Double($0.requests))
+            (found: Double(metric.count($0)), allowed: limit * Double(metric.total($0)))
         }
         .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(
             canaryOutcomesByTimeSlice.count > Self.minTimeSlicesForVerdict ? 2 : 0
@@ -221,15 +229,24 @@ struct CanaryAnalysis {
     /// A few failures in a small sample would otherwise inflate the baseline against which canary nodes are compared.
     private static func rateLowerBound(of metric: CanaryMetric, in outcomes: RequestOutcomeCounts) -> Double {
         let root = max(0, Double(metric.count(outcomes)).squareRoot() - 0.5)
-        return min(1, root * root / Double(max(1, outcomes.requests)))
+        return min(1, root * root / Double(max(1, metric.total(outcomes))))
     }
 
     /// The metric that counts requests slower than both twice the baseline's p90 and 25 ms.
     ///
-    /// Failures are often instant, so the requests that the canary no longer fails may be slow too.
-    private static func slowRequestMetric(of canary: RequestOutcomeCounts, relativeTo baselines: [RequestOutcomeCounts])
-        -> CanaryMetric
-    {
+    /// Failures are often instant, so the requests that the canary no longer fails may be slow too. Cache hits do not
+    /// count if all nodes report them. Nil if they leave too few requests for a comparison.
+    private func slowRequestMetric(before: RequestOutcomeCounts, others: RequestOutcomeCounts) -> CanaryMetric? {
+        let excludesHits: Bool =
+            [before, others, canaryOutcomes].contains { $0.hits > 0 }
+            && lastStatusesByNode.values.allSatisfy(\.currentMetrics.countsHits)
+        let reference: RequestOutcomeCounts = isOnlyStep ? before : others
+        if excludesHits, reference.withoutHits.requests < Self.minBaselineRequests { return nil }
+        let measured: (RequestOutcomeCounts) -> RequestOutcomeCounts = { excludesHits ? $0.withoutHits : $0 }
+        let baselines: [RequestOutcomeCounts] = [before, others].map(measured)
+        let excused: Double =
+            Self.repairedShare(of: measured(canaryOutcomes), relativeTo: baselines)
+            + (excludesHits ? coldShare(relativeTo: reference) : 0)
         let baseline = baselines.map { control -> Int in
             var rest = control.durationBucketCounts.reduce(0, +) * 9 / 10
             return control.durationBucketCounts.firstIndex { count in
@@ -241,11 +258,19 @@ struct CanaryAnalysis {
         let bound = min(max((baseline.max() ?? 0) + 1, lowest), TrafficStats.durationBucketBounds.count - 1)
         return CanaryMetric(
             label: "took more than \(TrafficStats.durationBucketBounds[bound] / 1_000) ms",
-            toleratedIncrease: 0.1 + repairedShare(of: canary, relativeTo: baselines),
-            needsControlGroup: true
+            toleratedIncrease: 0.1 + excused,
+            needsControlGroup: true,
+            excludesHits: excludesHits
         ) {
-            $0.durationBucketCounts.dropFirst(bound + 1).reduce(0, +)
+            measured($0).durationBucketCounts.dropFirst(bound + 1).reduce(0, +)
         }
+    }
+
+    /// Returns the share of the canary's misses that would be hits in the baseline, which does not show how slow they are.
+    private func coldShare(relativeTo baseline: RequestOutcomeCounts) -> Double {
+        let usualHits: Double =
+            Double(canaryOutcomes.requests) * Double(baseline.hits) / Double(max(1, baseline.requests))
+        return max(0, usualHits - Double(canaryOutcomes.hits)) / Double(max(1, canaryOutcomes.withoutHits.requests))
     }
 
     /// Returns by how much the canary's share of failures is below that of every baseline.
@@ -263,7 +288,7 @@ struct CanaryAnalysis {
     }
 
     private static func rate(of metric: CanaryMetric, in outcomes: RequestOutcomeCounts) -> Double {
-        outcomes.requests == 0 ? 0 : min(1, Double(metric.count(outcomes)) / Double(outcomes.requests))
+        metric.total(outcomes) == 0 ? 0 : min(1, Double(metric.count(outcomes)) / Double(metric.total(outcomes)))
     }
 
     private static func formatPercent(_ share: Double) -> String {

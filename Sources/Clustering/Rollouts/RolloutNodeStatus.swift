@@ -22,8 +22,21 @@ package struct RequestOutcomeCounts: BinaryPackable, Sendable, Equatable {
     package var errorCountsByReason: [String: Int] = [:]
     /// A latency histogram with the buckets of ``TrafficStats/durationBucketBounds`` plus an overflow bucket.
     package var durationBucketCounts = [Int](repeating: 0, count: TrafficStats.durationBucketBounds.count + 1)
+    /// The part of ``durationBucketCounts`` that the cache served.
+    package var hitBucketCounts: [Int] = [Int](repeating: 0, count: TrafficStats.durationBucketBounds.count + 1)
 
     package init() {}
+
+    var hits: Int { hitBucketCounts.reduce(0, &+) }
+
+    /// The same outcomes, with cache hits removed from the requests and their durations.
+    var withoutHits: Self {
+        var cached = Self()
+        (cached.requests, cached.durationBucketCounts, cached.hitBucketCounts) = (
+            hits, hitBucketCounts, hitBucketCounts
+        )
+        return self - cached
+    }
 
     package static func + (one: Self, other: Self) -> Self { one.combined(with: other, by: &+) }
 
@@ -44,6 +57,7 @@ package struct RequestOutcomeCounts: BinaryPackable, Sendable, Equatable {
             if count > 0 { result.errorCountsByReason[name] = count }
         }
         result.durationBucketCounts = zip(durationBucketCounts, other.durationBucketCounts).map(combine)
+        result.hitBucketCounts = zip(hitBucketCounts, other.hitBucketCounts).map(combine)
         return result
     }
 
@@ -75,6 +89,8 @@ package struct CanaryHealthMetrics: BinaryPackable, Sendable, Equatable {
     /// Whether the node is ready or deliberately draining.
     package var isHealthy = true
     package var listeners: [ListenerUsage] = []
+    /// Whether the outcomes tell cache hits from other requests, which those of 0.4.0 do not.
+    package var countsHits: Bool = false
 
     package init() {}
 
@@ -90,6 +106,8 @@ package struct CanaryHealthMetrics: BinaryPackable, Sendable, Equatable {
         packer.packInteger(&outcomes.responsesToBannedClients)
         packer.packList(&listeners)
         packer.packInteger(&outcomes.configuredFailures)
+        packer.packBool(&countsHits)
+        for index in outcomes.hitBucketCounts.indices { packer.packInteger(&outcomes.hitBucketCounts[index]) }
     }
 }
 

@@ -195,6 +195,7 @@ struct RolloutSupervisor {
                 for: observationTime,
                 now: now
             )
+            currentStepAnalysis?.isOnlyStep = rollout.steps.count == 1
             earlierStepsAnalysis =
                 earlier.isEmpty
                 ? nil

@@ -51,6 +51,8 @@ package struct PoolReport: Sendable, Equatable {
     package var invalidResponsesByRule: [String: Int] = [:]
     /// Seconds from the end of a request's head to the end of its response.
     package var requestDurations = Histogram()
+    /// The part of ``requestDurations`` that the cache served without a backend.
+    package var hitDurations: Histogram = Histogram()
     /// Request body bytes.
     package var requestBytes = 0
     /// Response bytes, including heads.

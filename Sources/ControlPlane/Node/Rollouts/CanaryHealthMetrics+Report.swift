@@ -14,7 +14,7 @@ extension CanaryHealthMetrics {
     /// Derives the node's health and request outcomes, which a rollout evaluates, from the counters since startup.
     init(_ report: NodeReport, isHealthy: Bool) {
         self.init()
-        self.isHealthy = isHealthy
+        (self.isHealthy, self.countsHits) = (isHealthy, true)
         self.listeners = report.listeners.map { ListenerUsage($0) }
         for pool in report.pools {
             // A wrong check path drains the backends if its status is one of `drain_statuses`.
@@ -25,12 +25,8 @@ extension CanaryHealthMetrics {
             counted.failures = max(counted.failures, reasons.values.reduce(0, +)) + pool.hiddenFailures
             if pool.hiddenFailures > 0 { counted.errorCountsByReason["stale response"] = pool.hiddenFailures }
             counted.errorCountsByReason.merge(reasons, uniquingKeysWith: +)
-            for (bound, count) in zip(pool.requestDurations.bounds + [.infinity], pool.requestDurations.counts) {
-                counted.durationBucketCounts[
-                    TrafficStats.durationBucketBounds.firstIndex { Double($0) >= (bound * 1e6).rounded() }
-                        ?? TrafficStats.durationBucketBounds.count
-                ] += count
-            }
+            Self.add(pool.requestDurations, to: &counted.durationBucketCounts)
+            Self.add(pool.hitDurations, to: &counted.hitBucketCounts)
             self.outcomes = self.outcomes + counted
         }
         for listener in report.listeners {
@@ -51,6 +47,13 @@ extension CanaryHealthMetrics {
             counted.errorCountsByReason.merge(failed.merging(refused, uniquingKeysWith: +), uniquingKeysWith: +)
             counted.errorCountsByReason["handshake"] = counts[2]
             self.outcomes = self.outcomes + counted
+        }
+    }
+
+    private static func add(_ durations: Histogram, to buckets: inout [Int]) {
+        let bounds: [UInt32] = TrafficStats.durationBucketBounds
+        for (bound, count) in zip(durations.bounds + [.infinity], durations.counts) where count > 0 {
+            buckets[bounds.firstIndex { Double($0) >= (bound * 1e6).rounded() } ?? bounds.count] += count
         }
     }
 

@@ -15,6 +15,8 @@ struct PoolMetrics: Sendable {
     var invalidResponsesByViolation: [String: UInt64] = [:]
     /// Request durations, measured from the end of the request head to the end of the response.
     var requestDurations = DurationHistogram()
+    /// The durations of the requests that the cache served without a backend, which ``requestDurations`` leaves out.
+    var hitDurations: DurationHistogram = DurationHistogram()
     var requestBytes: UInt64 = 0
     var responseBytes: UInt64 = 0
     /// The number of requests with each ``StickySession/Result``.
@@ -58,6 +60,7 @@ struct PoolMetrics: Sendable {
             }
         }
         self.requestDurations.merge(other.requestDurations)
+        self.hitDurations.merge(other.hitDurations)
         self.requestBytes &+= other.requestBytes
         self.responseBytes &+= other.responseBytes
         self.mirroredRequests &+= other.mirroredRequests
@@ -116,7 +119,9 @@ extension PoolReport {
             self.errorsByReason["\(LocalResponseReason.names[reason])"] = Int(clamping: count)
         }
         self.invalidResponsesByRule = metrics.invalidResponsesByViolation.mapValues { Int(clamping: $0) }
-        self.requestDurations = metrics.requestDurations.report
+        var durations: DurationHistogram = metrics.requestDurations
+        durations.merge(metrics.hitDurations)
+        (self.requestDurations, self.hitDurations) = (durations.report, metrics.hitDurations.report)
         self.requestBytes = Int(clamping: metrics.requestBytes)
         self.responseBytes = Int(clamping: metrics.responseBytes)
         // Report every sticky session outcome, including those with a count of zero.
@@ -133,7 +138,7 @@ extension PoolReport {
             let count: UInt64? = metrics.responseBufferOverflows.entries.first { $0.number == limit.rawValue }?.count
             self.responseBufferOverflows[limit.name] = Int(clamping: count ?? 0)
         }
-        self.traffic = self.trafficStats(durationBucketCounts: metrics.requestDurations.bucketCounts)
+        self.traffic = self.trafficStats(durationBucketCounts: durations.bucketCounts)
     }
 
     /// Summarizes the pool's traffic as clients see it.

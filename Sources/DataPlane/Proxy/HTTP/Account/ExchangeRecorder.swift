@@ -135,7 +135,11 @@ enum ExchangeRecorder {
             if exchange.stats.status != 0 {
                 pool.metrics.countResponse(status: exchange.stats.status)
             }
-            pool.metrics.requestDurations.record(nanoseconds: now &- exchange.stats.startedAt)
+            if exchange.stats.isSupplied, exchange.backend == nil {
+                pool.metrics.hitDurations.record(nanoseconds: now &- exchange.stats.startedAt)
+            } else {
+                pool.metrics.requestDurations.record(nanoseconds: now &- exchange.stats.startedAt)
+            }
             self.recordBackendResult(of: exchange, reason, now: now)
         }
         pool.metrics.requestBytes &+= exchange.requestBodyReader.payloadBytes
