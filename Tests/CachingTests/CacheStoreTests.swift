@@ -81,6 +81,20 @@ struct CacheStoreTests {
         withExtendedLifetime(entry) { #expect(store.memory.usedBytes == 10_000) }
     }
 
+    @Test func bodiesThatAreBeingSentDisplaceNoPopularPage() throws {
+        let sent = try (0..<85).map { try complete(try #require(begin($0)), $0).response.body.charge }
+        for charge in sent + sent { charge.countSender(1) }
+        for _ in 0..<2 { try misses(100..<105) }
+        try misses(200..<400)
+        #expect(try misses(0..<85) + misses(100..<105) == 0)
+        #expect(store.memory.admitsBody(length: 1 << 20) && !store.memory.admitsBody(length: 2 << 20))
+        store.purge([.all])
+        store.sweep(now: 1) { _ in false }
+        #expect(store.counts.entries == 0 && store.memory.sendingBytes == 850_000)
+        for charge in sent + sent { charge.countSender(-1) }
+        #expect(store.memory.admitsBody(length: 2 << 20))
+    }
+
     @Test func variants() throws {
         let requests = ["", "A-B:", "A-B: 1", "A_B: 1", "A-B: 1, 2", "C: 1"]
         #expect(try requests.map { try misses(0..<1, $0, vary: "a-b, c") } == [1, 1, 1, 1, 1, 1])

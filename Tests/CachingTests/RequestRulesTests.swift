@@ -19,13 +19,24 @@ struct RequestRulesTests {
     }
 
     @Test func credentialsAndOverrides() {
-        for name in ["Cookie", "AUTHORIZATION", "X_Api_Key", "private-token", "X-Forwarded-Client-Cert", "x.user2"] {
+        for name in [
+            "Cookie", "AUTHORIZATION", "X_Api_Key", "private-token", "X-Forwarded-Client-Cert", "x.user2",
+            "X-SessionToken", "AppKey", "x-clientsecret-2",
+        ] {
             #expect(read("\(name): a").traits.hasCredentials, "\(name)")
         }
         for name in ["User-Agent", "Sec-Fetch-User", "X-Keyboard", "X-Author", "X-Backend-Key"] {
             #expect(read("\(name): a").traits == RequestRules.Traits(), "\(name)")
         }
         #expect(read("X_Original_URL: /b").traits.hasOverride)
+    }
+
+    @Test func forwardedCountsWithoutItsAddresses() {
+        func keyCount(_ values: String...) -> Int { Set(values.map { read("Forwarded: \($0)").key }).count }
+        #expect(keyCount("for=a;host=h", "For=\"[::1]:2\"; host=h;by=b", "for=c;host=h, for=d") == 1)
+        #expect(
+            keyCount("for=a;host=h", "for=a;host=i", "for=a;host=h;proto=https", "for=a,host=h", "for=\";host=h") == 5
+        )
     }
 
     @Test func keyedHeaders() {

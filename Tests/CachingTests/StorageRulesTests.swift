@@ -71,7 +71,7 @@ struct StorageRulesTests {
         for (lines, expected) in Self.responses { #expect(verdict(lines) == expected, "\(lines)") }
         #expect(verdict("Set-Cookie: a=b", removesSetCookie: true) == "1 11 101")
         #expect(verdict(String(repeating: "a: b|", count: 195)) == "too-large")
-        #expect([404, 500, 503].map { verdict("", status: $0) } == ["no-lifetime", "status", "2 12 102"])
+        #expect([404, 500, 503].map { verdict("", status: $0) } == ["no-lifetime", "status", "2 2 2"])
     }
 
     @Test func credentialsNeedAPublicLifetime() {

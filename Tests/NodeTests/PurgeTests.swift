@@ -15,7 +15,8 @@ struct PurgeTests {
             while try connection.request() != nil { try connection.send(RawResponse.ok(version.now, headers)) }
         }
         let pools = "pools: {main: {backends: [\"\(backend.address)\"]}}"
-        try await withCluster(pools: pools, listener: "cache: true", stopping: [backend]) { cluster in
+        try await withCluster(pools: pools, listener: "cache: true, purge_from: 127.0.0.0/8", stopping: [backend]) {
+            cluster in
             let nodes = [try await cluster.start("a", hasSocket: true), try await cluster.start("b")]
             for node in nodes { try await node.untilAlive("a", "b") }
             _ = try read(nodes)
@@ -48,6 +49,30 @@ struct PurgeTests {
             _ = try nodes[1].exchange("POST /edit HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n")
             try await nodes[0].until(#"apus_cache_purges_total{source="cluster"}"#, is: 1)
             #expect(try read(nodes) == ["new", "new", "new", "new"])
+        }
+    }
+
+    @Test("an HTTP PURGE reaches both nodes")
+    func httpPurge() async throws {
+        try await withNodes { _, nodes throws in
+            #expect(try nodes[1].exchange("PURGE http://h/b HTTP/1.1\r\nHost: h\r\n\r\n").status == 200)
+            try await nodes[0].until(#"apus_cache_purges_total{source="cluster"}"#, is: 1)
+            #expect(try read(nodes) == ["old", "new", "old", "new"])
+        }
+    }
+
+    @Test("a purge that probably misses its target warns")
+    func warnings() async throws {
+        let doubtful = [
+            #""tags": ["a,b"]"#, #""tags": ["a*"]"#, "\"urls\": [\"http://h/\u{A0}\"]", #""all": true, "tags": ["a"]"#,
+        ]
+        try await withNodes { socket, _ throws in
+            for part in doubtful + [#""urls": ["http://h/é"]"#, #""all": true"#] {
+                #expect(
+                    try purge("{\(part)}", at: socket).text.contains("warnings") == doubtful.contains(part),
+                    "\(part)"
+                )
+            }
         }
     }
 

@@ -7,9 +7,10 @@ import Testing
     }
 
     @Test func aURLMatchesEverySpelling() {
-        let same = ["/a/b", "/a/b?x=/c", "//a/%62", "/a;v=1/b", "/../a/./c/../b", "http://shop.example/a/b"]
+        let same = ["/a/b", "/a/b/", "/a/b?x=/c", "//a/%62", "/a;v=1/b", "/../a/./c/../b", "http://shop.example/a/b"]
         let key = PurgeKey.url(host: "shop.example:443", target: "/a/b?y#z")
-        #expect(matches(key, same + ["/a", "/a/b/", "/a/B", "/a/b/c", "*", ""], host: "SHOP.example.:80") == same)
+        #expect(matches(key, same + ["/a", "/a/B", "/a/b/c", "*", ""], host: "SHOP.example.:80") == same)
+        #expect(matches(.url(host: "shop.example", target: "/a/b/"), same) == same)
         #expect(matches(key, same, host: "other.example") == [])
         #expect(matches(.url(host: "[::1]", target: ""), ["/", "/?a", "/a"], host: "[0::1]:80") == ["/", "/?a"])
     }
@@ -22,7 +23,7 @@ import Testing
 
     @Test func deepPathsHaveFewKeys() {
         let deep = String(repeating: "/a", count: 500)
-        #expect(PurgeKey.matching(host: "a", target: deep).count == 14)
+        #expect(PurgeKey.matching(host: "a", target: deep).count == 15)
         #expect(matches(.prefix(host: "shop.example", target: deep), [deep + "/b", "/a/a"]) == [deep + "/b"])
     }
 

@@ -1,16 +1,19 @@
 import Base
+import Glibc
 import Testing
 
 @testable import Caching
 
 @Suite struct PurgeProtocolTests {
+    private static let seedCount = getenv("APUS_SIMULATION_SEEDS").flatMap { UInt64(String(cString: $0)) } ?? 12
+
     private var small: PurgeStateMachine.Limits {
         var limits = PurgeStateMachine.Limits()
         (limits.keysInLog, limits.keysPerMessage, limits.senders) = (20, 4, 6)
         return limits
     }
 
-    @Test(arguments: UInt64(1)...12) func confirmationsAreTrueUnderRandomFaults(seed: UInt64) {
+    @Test(arguments: 1...seedCount) func confirmationsAreTrueUnderRandomFaults(seed: UInt64) {
         let hasGaps = seed.isMultiple(of: 2)
         let network = PurgeNetwork(size: 3 + Int(seed % 3), seed: seed, limits: hasGaps ? small : .init())
         func draw(_ count: Int) -> Int { Int.random(in: 0..<count, using: &network.random) }

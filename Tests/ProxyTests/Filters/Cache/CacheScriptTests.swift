@@ -7,78 +7,17 @@ import Testing
 @testable import Proxy
 
 @Suite(.sockets) struct CacheScriptTests {
-    private final class Site {
-        let harness: ProxyHarness
-
-        init(_ route: String = "", pool: String = "", _ edit: (inout Configuration) -> Void = { _ in }) throws {
-            var configuration = try Self.configuration(route, pool: pool)
-            edit(&configuration)
-            harness = try ProxyHarness(configuration)
-        }
-
-        deinit { harness.end() }
-
-        static func configuration(_ route: String, pool: String = "", before: String = "") throws -> Configuration {
-            let yaml = """
-                listeners:
-                  web:
-                    address: "127.0.0.1:0"
-                    cache: {ttl: 1s, stale_if_error: 1m}
-                    trusted_proxies: [192.0.2.1]
-                    routes: [\(before){match: {path: /edit}, pool: other, cache: off}, {pool: main\(route)}]
-                pools:
-                  main: {backends: ["192.0.2.9:1"], keepalive: 0, passive_health: off\(pool)}
-                  other: {backends: ["192.0.2.9:2"], keepalive: 0}
-                """
-            return try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil }
-        }
-
-        /// The number of requests that wait for a backend to accept them.
-        var fetches: Int { harness.connector.pendingConnects.count }
-
-        @discardableResult
-        func send(_ lines: String = "", to start: String = "GET /", host: String = "a") throws -> FakeConnection {
-            let client = try harness.client()
-            client.send("\(start) HTTP/1.1\r\nHost: \(host)\r\n\(lines)\r\n")
-            harness.settle()
-            return client
-        }
-
-        @discardableResult
-        func reply(parts: String...) throws -> FakeConnection {
-            let backend = try #require(try harness.accept())
-            for part in parts { backend.send(part) }
-            harness.settle()
-            return backend
-        }
-
-        @discardableResult
-        func respond(_ lines: String = "", status: Int = 200, body: String = "page") throws -> FakeConnection {
-            try reply(
-                parts:
-                    "HTTP/1.1 \(status) X\r\nConnection: close\r\n\(lines)Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
-            )
-        }
-
-        func fill(_ lines: String = "", status: Int = 200, body: String = "page") throws {
-            try send()
-            try respond(lines, status: status, body: body)
-        }
-
-        func isHit() throws -> Bool { try send().text.contains("Cache-Status: apus; hit\r\n") }
-    }
-
     @Test func hitsServeRangesAndConditions() throws {
-        let (site, body) = (try Site(), (0..<30_000).map { "\($0)," }.joined())
+        let (site, body) = (try CachedSite(), (0..<30_000).map { "\($0)," }.joined())
         try site.fill("ETag: W/\"1\"\r\n", body: body)
         let part = MarkingBackend.parse(try site.send("Range: bytes=65530-165000\r\n").text)
         let isSame = part.body.utf8.elementsEqual(body.utf8.prefix(165_001).dropFirst(65_530))
         #expect(isSame && part.headers["content-range"] == "bytes 65530-165000/168890")
         let requests = [
-            "If-None-Match: \"1\"", "If-Match: \"1\"", "Range: bytes=200000-", "Range: bytes=0-1\r\nIf-Range: W/\"1\"",
+            "If-None-Match: \"1\"", "If-Match: *", "Range: bytes=200000-", "Range: bytes=0-1\r\nIf-Range: W/\"1\"",
         ]
         #expect(
-            try requests.map { try site.send($0 + "\r\n").text.prefix(12).suffix(3) } == ["304", "412", "416", "200"]
+            try requests.map { try site.send($0 + "\r\n").text.prefix(12).suffix(3) } == ["304", "200", "416", "200"]
         )
         #expect(try site.send(to: "HEAD /").text.hasSuffix("\r\n\r\n") && site.fetches == 0)
     }
@@ -88,7 +27,7 @@ import Testing
         "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nSum: 1\r\n\r\n",
     ])
     func doubtfulBodiesAreNotShared(rest: String) throws {
-        let site = try Site()
+        let site = try CachedSite()
         for _ in 0..<3 { try site.send() }
         try site.reply(parts: "HTTP/1.1 200 OK\r\nConnection: close\r\n\(rest)").finish()
         site.harness.settle()
@@ -96,7 +35,7 @@ import Testing
     }
 
     @Test func unshareableResponsesAreNotSerialized() throws {
-        let site = try Site()
+        let site = try CachedSite()
         let first = try site.send()
         try site.respond("Set-Cookie: a=b\r\n")
         for _ in 0..<3 { try site.send("If-None-Match: \"own\"\r\n") }
@@ -105,14 +44,17 @@ import Testing
     }
 
     @Test func eventStreamsDoNotWait() throws {
-        let site = try Site()
+        let site = try CachedSite()
         for _ in 0..<2 { try site.send("Accept: text/event-stream\r\n") }
         #expect(site.fetches == 2)
     }
 
-    @Test(arguments: ["X-Forwarded-Host: shop.example, b\r\n", "Forwarded: for=203.0.113.1;host=shop.example\r\n"])
+    @Test(arguments: [
+        "X-Forwarded-Host: shop.example, b\r\n", "Forwarded: for=203.0.113.1;host=shop.example\r\n",
+        "X-Forwarded-For: 203.0.113.1\r\nForwarded: Host=\"shop.example\"\r\n",
+    ])
     func purgesFindTheHostThatAProxyReports(lines: String) throws {
-        let site = try Site()
+        let site = try CachedSite()
         try site.send(lines)
         try site.respond()
         for host in ["other.example", "shop.example"] {
@@ -122,15 +64,15 @@ import Testing
     }
 
     @Test func aProxyHeaderIsPartOfTheKey() throws {
-        let site = try Site(pool: ", send_proxy: v1")
+        let site = try CachedSite(pool: ", send_proxy: v1")
         try site.fill()
         #expect(try site.isHit())
-        try site.harness.reload(Site.configuration(""))
+        try site.harness.reload(CachedSite.configuration(""))
         #expect(try !site.isHit())
     }
 
     @Test(arguments: [4, 6]) func nobodyWaitsForABodyThatWasTooSlow(seconds: Int) throws {
-        let site = try Site()
+        let site = try CachedSite()
         try site.send()
         let backend = try site.reply(parts: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
         site.harness.advanceTime(.seconds(seconds))
@@ -140,15 +82,103 @@ import Testing
         #expect(site.fetches == (seconds == 4 ? 1 : 2))
     }
 
-    @Test(arguments: ["", "Cookie: a=b\r\n"]) func usersKeepTheirValidators(cookie: String) throws {
-        let site = try Site()
-        try site.send("\(cookie)If-None-Match: \"own\"\r\n")
-        #expect(try site.respond().text.contains("own") == !cookie.isEmpty)
+    @Test(arguments: ["", "Cookie: a=b\r\n"], ["public, max-age=9", "no-cache", "private"])
+    func validatorsAreRemovedOnlyToFillTheCache(cookie: String, control: String) throws {
+        let site = try CachedSite()
+        let kept = try (0..<2).map { _ in
+            try site.send("\(cookie)If-None-Match: \"own\"\r\n")
+            return try site.respond("ETag: \"own\"\r\nCache-Control: \(control)\r\n", status: 304, body: "").text
+                .contains("own")
+        }
+        #expect(kept == [true, !cookie.isEmpty || !control.hasPrefix("public")])
+    }
+
+    @Test(arguments: [0, 2], [200, 503]) func onlyABackendFailsAPrecondition(age: Int, status: Int) throws {
+        let site = try CachedSite()
+        try site.fill("ETag: \"1\"\r\n")
+        site.harness.advanceTime(.seconds(age))
+        let client = try site.send("If-Match: \"2\"\r\n")
+        #expect(
+            try site.respond(status: status).text.contains("If-Match") && client.text.hasPrefix("HTTP/1.1 \(status)")
+        )
+    }
+
+    @Test(arguments: ["text/html", "image/png"]) func pagesVaryByCredentialNames(type: String) throws {
+        let site = try CachedSite()
+        try site.send("Cookie: a=1; b=1\r\n")
+        try site.respond("Cache-Control: s-maxage=9\r\nContent-Type: \(type)\r\n")
+        #expect(try site.send("Cookie: b=2\r\ncookie: a=2\r\nUser-Agent: x\r\n").text.hasSuffix("page"))
+        for other in ["a=1", "a=1; b=", "a=1; b=1; c=1", "a=1; b=1\r\nX-Token: 1"] {
+            #expect(try site.send("Cookie: \(other)\r\n").text.isEmpty == (type == "text/html"), "\(other)")
+        }
+    }
+
+    @Test(arguments: [400, 408, 413, 414, 431, 401, 403, 404, 410]) func onlyAWithdrawalDeletesAPage(status: Int) throws
+    {
+        let site = try CachedSite()
+        try site.fill()
+        site.harness.advanceTime(.seconds(2))
+        try site.fill(status: status, body: "")
+        let client = try site.send()
+        try site.respond(status: 503, body: "")
+        #expect(client.text.hasSuffix("page") != [401, 403, 404, 410].contains(status))
+    }
+
+    @Test func aHungFetchIsNoFailureYet() throws {
+        let site = try CachedSite()
+        try site.fill()
+        site.harness.advanceTime(.seconds(2))
+        let clients = try (0..<2).map { _ in try site.send() }
+        try site.reply()
+        site.harness.advanceTime(.seconds(6))
+        #expect(try [clients[1], site.send()].allSatisfy { $0.text.contains("detail=stale") })
+        #expect(site.fetches == 0 && site.harness.pool.metrics.hiddenFailures == 0)
+    }
+
+    @Test(arguments: 0..<3) func anyOfTheRepeatedFetchesServesAllWaiters(winner: Int) throws {
+        let site = try CachedSite()
+        try site.fill()
+        site.harness.server.purgeCache([.all])
+        let clients = try (0..<9).map { _ in try site.send() }
+        let backends = try (0..<3).map { round in
+            if round > 0 { site.harness.advanceTime(.milliseconds(5_200)) }
+            #expect(site.fetches == 1)
+            return try site.reply()
+        }
+        backends[winner].send("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nnew")
+        site.harness.settle()
+        #expect(clients.count { $0.text.hasSuffix("new") } == 7 && site.fetches == 0)
+    }
+
+    @Test func aSlowBodyEndsTheWaitForAKnownPage() throws {
+        let site = try CachedSite()
+        try site.fill()
+        site.harness.server.purgeCache([.all])
+        for _ in 0..<4 { try site.send() }
+        try site.reply(parts: "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nn")
+        site.harness.advanceTime(.milliseconds(5_200))
+        #expect(site.fetches == 3)
+    }
+
+    @Test func aBodyIsEvictedOnlyAfterItsDownload() throws {
+        let (site, body) = (try CachedSite(), String(repeating: "x", count: 400_000))
+        let store = site.harness.server.listenerResources.cache.store
+        try site.send(to: "GET /file")
+        try site.respond(body: body)
+        let client = try site.harness.client()
+        client.pause()
+        client.send("GET /file HTTP/1.1\r\nHost: a\r\n\r\n")
+        site.harness.settle()
+        store.memory.capacity = 100_000
+        #expect(!store.shrink() && store.counts.entries == 1)
+        client.close()
+        site.harness.settle()
+        #expect(store.shrink() && store.counts.entries == 0)
     }
 
     @Test(arguments: ["Content-Length: 1\r\n\r\na", "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n"])
     func aSmallHitIsCompressedLikeItsMiss(rest: String) throws {
-        let site = try Site(", compression: true")
+        let site = try CachedSite(", compression: true")
         let clients = try (0..<2).map { _ in try site.send("Accept-Encoding: gzip\r\n") }
         try site.reply(parts: "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n\(rest)")
         #expect(
@@ -157,7 +187,7 @@ import Testing
     }
 
     @Test func waitingEndsAndUsesUpNoTimeout() throws {
-        let site = try Site(", timeouts: {request: 7s}")
+        let site = try CachedSite(", timeouts: {request: 7s}")
         try site.send()
         try site.harness.accept()
         let waiter = try site.send()
@@ -172,7 +202,7 @@ import Testing
     }
 
     @Test(arguments: [false, true]) func theFirstClientHoldsNobodyUp(leaves: Bool) throws {
-        let site = try Site(pool: ", abort_on_close: true")
+        let site = try CachedSite(pool: ", abort_on_close: true")
         let (first, waiter) = (try site.send(), try site.send())
         if leaves { first.finish() } else { first.pause() }
         try site.reply(parts: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\np", "a", "ge")
@@ -180,7 +210,7 @@ import Testing
     }
 
     @Test func fetchesWithoutAClientAreBounded() throws {
-        let site = try Site()
+        let site = try CachedSite()
         try site.send("Cookie: a=b\r\n").close()
         site.harness.settle()
         #expect(site.harness.inFlight == [0])
@@ -193,7 +223,7 @@ import Testing
     }
 
     @Test func aCookieInARevalidationReachesOnlyItsClient() throws {
-        let site = try Site()
+        let site = try CachedSite()
         try site.fill("ETag: \"1\"\r\n")
         site.harness.advanceTime(.seconds(2))
         let (first, waiter) = (try site.send(), try site.send())
@@ -203,7 +233,7 @@ import Testing
     }
 
     @Test func staleResponsesHideAndCountFailures() throws {
-        let site = try Site()
+        let site = try CachedSite()
         try site.fill()
         site.harness.advanceTime(.seconds(2))
         let first = try site.send()
@@ -217,18 +247,18 @@ import Testing
     }
 
     @Test func onlyAChangedRouteLosesItsResponses() throws {
-        let site = try Site()
+        let site = try CachedSite()
         try site.fill()
         try site.harness.reload(
-            Site.configuration(", timeouts: {idle: 9s}", before: "{match: {host: b}, pool: main}, ")
+            CachedSite.configuration(", timeouts: {idle: 9s}", before: "{match: {host: b}, pool: main}, ")
         )
         #expect(try site.isHit())
-        try site.harness.reload(Site.configuration(", match: {host: a}"))
+        try site.harness.reload(CachedSite.configuration(", match: {host: a}"))
         #expect(try !site.isHit())
     }
 
     @Test func storedErrorsGetTheErrorPage() throws {
-        let site = try Site(", intercept_errors: [404]")
+        let site = try CachedSite(", intercept_errors: [404]")
         try site.fill("Cache-Control: max-age=9\r\n", status: 404)
         #expect(try site.send().text.hasSuffix("404 Not Found\n"))
     }
@@ -237,7 +267,7 @@ import Testing
         host: String,
         namespace: String
     ) throws {
-        let site = try Site {
+        let site = try CachedSite {
             ($0.pools[0].origin, $0.pools[1].origin) = ("ingress shop/web", "ingress \(namespace)/editor")
         }
         try site.fill("Cache-Groups: \"news\"\r\n")
@@ -247,7 +277,7 @@ import Testing
     }
 
     @Test(arguments: [200, 403]) func successfulChangesDeleteTheirURL(status: Int) throws {
-        let site = try Site()
+        let site = try CachedSite()
         try site.fill()
         try site.send(to: "DELETE /")
         try site.respond(status: status)
@@ -255,7 +285,7 @@ import Testing
     }
 
     @Test(arguments: [70, 82]) func theCacheGivesWayToTheNode(percent: Int) throws {
-        let site = try Site()
+        let site = try CachedSite()
         try site.fill()
         _ = SimulatedMemory(site.harness, mebibytes: 64, percent: percent)
         #expect(try site.isHit() == (percent == 70))
