@@ -68,6 +68,8 @@ each_step() {
     "$1" simulations room-simulations step env APUS_SIMULATION_SEEDS=300 Integration/test.sh --filter RoomSimulationTests
     "$1" simulations,release drawn-simulations step env APUS_SIMULATION_FIRST=7001 APUS_SIMULATION_SEEDS=1000 \
         Integration/test.sh --filter DrawnScenarioTests
+    "$1" simulations,release cache-simulations step env APUS_SIMULATION_SEEDS=1000 \
+        Integration/test.sh --filter 'CacheScheduleTests|PurgeProtocolTests'
     # The workflows cache .build as the release build.
     "$1" tests plain-swift-test step swift test --scratch-path .build-plain
     "$1" tests address-sanitizer step test_with_sanitizer
