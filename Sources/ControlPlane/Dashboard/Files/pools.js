@@ -69,8 +69,8 @@ function hitRateMeter() {
     if (last && (last.nodes !== nodes || last.hits > hits || last.total - last.hits > total - hits)) samples = [];
     samples = [...samples.filter((sample) => time - sample.time < HIT_RATE_WINDOW_MS), { time, nodes, hits, total }];
     const recent = total - samples[0].total;
-    if (recent) return `${Math.round(100 * (hits - samples[0].hits) / recent)} % cache hits`;
-    return total ? `${Math.round(100 * hits / total)} % cache hits since startup` : "no cache requests yet";
+    if (recent) return `${Math.round(100 * (hits - samples[0].hits) / recent)} % hits on cached routes`;
+    return total ? `${Math.round(100 * hits / total)} % hits on cached routes since startup` : "no cache requests yet";
   };
 }
 
