@@ -39,7 +39,11 @@ import Testing
             ),
             (
                 "set $m 0; if (-f /off) { set $m 1; } if ($remote_addr = 10.0.0.9) { set $m 0; } if ($m) { return 503; } \(root)",
-                "{client: {not: 10.0.0.9}, file_exists: /off} respond: {status: 503}"
+                "{client: {not: 10.0.0.9}, file_exists: /off} respond: {status: 503} - rewrite"
+            ),
+            (
+                "if (-f /off) { set $m 1; } if ($request_method = GET) { set $m 0; } if ($m) { return 503; } \(root)",
+                "{methods: GET, file_exists: /off} rewrite"
             ),
             ("set $args $args&a=1; \(root)", #"query: "${query}&a=1""#),
             ("more_clear_headers X-A; \(root)", "remove: X-A"),

@@ -1,6 +1,17 @@
 import ApusConfiguration
 
 extension ConditionExpression {
+    /// The condition without the alternatives that require both a test and its negation, or nil if it has none.
+    var withoutContradictions: Self? {
+        guard !hasUnknownCondition, let all = disjunctiveNormalForm()?.map({ $0.compactMap { $0 } }) else { return nil }
+        let possible: [[RequestCondition]] = all.filter { tests in
+            !tests.contains {
+                $0.isNegated && tests.contains(RequestCondition(subject: $0.subject, patterns: $0.patterns))
+            }
+        }
+        return possible.count == all.count ? nil : .any(possible.map { .all($0.map { .condition($0) }) })
+    }
+
     /// The conditions that must all hold.
     var conjuncts: [Self] {
         switch simplified {

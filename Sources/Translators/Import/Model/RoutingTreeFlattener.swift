@@ -198,7 +198,11 @@ struct RoutingTreeFlattener {
             negatesWithRegex: allowsNegation,
             prefixStyle: prefixStyle
         )
-        guard let matches = matcher.routeMatches(for: when.simplified(for: listenerInfo)) else { return nil }
+        let when: ConditionExpression = when.simplified(for: listenerInfo)
+        guard
+            let matches = matcher.routeMatches(for: when)
+                ?? when.withoutContradictions.flatMap(matcher.routeMatches(for:))
+        else { return nil }
         return matches.enumerated().flatMap { index, match -> [ImportedRoute] in
             var one = route
             one.match = match
