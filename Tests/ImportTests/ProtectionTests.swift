@@ -56,6 +56,20 @@ import Testing
     )
     func haproxyLoss(rules: String) throws { expectLoss(in: try site(rules)) }
 
+    @Test(
+        "a limit that covers only a part of its frontend is reported",
+        arguments: [
+            (
+                "http-request track-sc1 src table app\nuse_backend other if { path /a }",
+                table + limit.replacing("(0)", with: "(1)") + "\nserver a 10.0.0.1:80"
+            ),
+            ("", "http-request return status 200"),
+        ]
+    )
+    func partialLimit(rules: String, backend: String) throws {
+        expectLoss(in: try site(Self.tracked + Self.limit + "\n" + rules, backend: backend))
+    }
+
     @Test("zones keep their names, keys and delays")
     func namedZones() throws {
         let imported: Imported = try nginx(

@@ -91,7 +91,8 @@ extension HAProxyRuleTranslator {
             )
             return RouteModification(
                 when: HAProxyConditionParser.matchingListElements(in: when.simplified),
-                restrictsAccess: true
+                restrictsAccess: true,
+                isRateLimit: true
             ) { $0.addRateLimit(named) }
         }
     }
@@ -117,10 +118,14 @@ extension HAProxyRuleTranslator {
         )
         func hasLimit(_ other: HAProxySection) -> Bool {
             other.lines.contains { line in
-                line.words.indices.contains {
-                    line.words[$0].contains(counter.dataType)
-                        && HAProxyCounter(line.words[$0...].prefix { $0 != "}" }.joined(separator: " "))?.limit
-                            == counter.limit
+                line.words.indices.contains { index in
+                    guard line.words[index].contains(counter.dataType),
+                        let test = HAProxyCounter(line.words[index...].prefix { $0 != "}" }.joined(separator: " "))
+                    else { return false }
+                    return test.limit == counter.limit
+                        && test.trackers(for: other, among: importer.resolvedSections).contains {
+                            $0.table == tracker.table
+                        }
                 }
             }
         }

@@ -21,7 +21,10 @@ extension HAProxyRuleTranslator {
             for change in changes {
                 variants = variants.flatMap { variant -> [Variant] in
                     let route: ImportedRoute = variant.route
-                    guard route.isProxied || change.appliesToLocalResponses, variant.results[change.when] != false
+                    guard
+                        route.isProxied || change.appliesToLocalResponses
+                            || change.isRateLimit && 200..<300 ~= route.fixedStatus ?? 0,
+                        variant.results[change.when] != false
                     else { return [variant] }
                     var changed = change.replacementResponse.map { route.replacingAction(with: $0) } ?? route
                     if change.pathRewrite != nil {

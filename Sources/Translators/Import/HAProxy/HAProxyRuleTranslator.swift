@@ -21,6 +21,8 @@ struct HAProxyRuleTranslator {
         var appliesToLocalResponses = false
         /// Whether the HAProxy rule restricts access, in which case the importer never drops it.
         var restrictsAccess = false
+        /// Whether the rule is a rate limit, which also covers the successful fixed responses after it.
+        var isRateLimit: Bool = false
         /// The parts of the original path that the new path references.
         var captures: RewritePathRegexAndPrefix?
         /// How the HAProxy rule rewrites the request path, or nil if it leaves the path unchanged.
@@ -52,7 +54,6 @@ struct HAProxyRuleTranslator {
     func routingSteps(followedBy laterSteps: [RoutingTreeNode]) -> [RoutingTreeNode] {
         var steps: [RoutingTreeNode] = []
         var changes: [RouteModification] = []
-        var limits: [RouteModification] = []
         // The conditions of the `allow` rules so far, by rule type. Matching requests skip later rules of that type.
         var allowed: [String: [ConditionExpression]] = [:]
         // Later rules match against the path as rewritten by earlier rules.
@@ -76,7 +77,6 @@ struct HAProxyRuleTranslator {
                 if when.hasUnknownCondition { reportLostAllowRule(line, kind: kind, before: lines[index...]) }
             } else if let limit = translateRateLimitRule(line, when: when) {
                 changes += limit
-                limits += limit.map { RouteModification(when: $0.when, appliesToLocalResponses: true, apply: $0.apply) }
             } else if let passwords = translateBasicAuthRule(line, when: when) {
                 changes += passwords
             } else if let route = localResponse(line) {
@@ -86,7 +86,7 @@ struct HAProxyRuleTranslator {
                     widened,
                     addingOriginAndDiagnostics(to: route, from: line, when: when)
                 )
-                steps.append(200..<300 ~= route.fixedStatus ?? 0 ? Self.applyingModifications(to: step, limits) : step)
+                steps.append(Self.applyingModifications(to: step, changes.filter(\.isRateLimit)))
             } else if let rules = translateResponseRule(line, when: when) {
                 changes += rules.map { $0.recordingOverwrite(by: line) }
             } else if let change = translateHeaderOrPathRule(line, when: when) {
