@@ -244,13 +244,7 @@ extension EnvoyImporter {
         route.settings["timeouts.response"] = time.map { $0.durationSetting ?? UnitConverter.maxTimeout } ?? "15s"
         route.settings["timeouts.idle"] = action["idle_timeout"]?.timeoutSetting
         if let prefix = action["prefix_rewrite"]?.text {
-            if let whole = match?["path"]?.text, !whole.isEmpty {
-                route.settings["rewrite.path"] = .text(prefix)
-            } else if let path = match?["path_separated_prefix"]?.text {
-                route.rewritePathPrefix(path + "/", to: prefix.withTrailingSlash)
-            } else {
-                route.rewritePathPrefix(match?["prefix"]?.text ?? "/", to: prefix)
-            }
+            route.rewritePrefix(matchedBy: match, to: prefix)
         }
         if let rewrite = action["regex_rewrite"], let expression = rewrite["pattern", "regex"]?.text,
             let target = rewrite["substitution"]?.text
@@ -383,5 +377,17 @@ extension EnvoyImporter {
         settings["status"] = redirect["response_code"]?.text.flatMap { statuses[$0] }.map { .text($0) }
         if redirect["strip_query"]?.isTrue ?? false { settings["strip_query"] = "true" }
         return .mapping(settings)
+    }
+}
+
+extension ImportedRoute {
+    fileprivate mutating func rewritePrefix(matchedBy match: EnvoyValue?, to prefix: String) {
+        if let whole = match?["path"]?.text, !whole.isEmpty {
+            settings["rewrite.path"] = .text(prefix)
+        } else if let path = match?["path_separated_prefix"]?.text {
+            rewritePathPrefix(path + "/", to: prefix.withTrailingSlash)
+        } else {
+            rewritePathPrefix(match?["prefix"]?.text ?? "/", to: prefix)
+        }
     }
 }

@@ -19,6 +19,7 @@ extension HAProxyImporter {
         case .cookie(let name): return pool.settings["sticky.app_cookie.name"] = .text(name)
         case .header(let name) where section.learnedHeader == name:
             _ = section.allLines(withKeyword: "stick store-response")
+            diagnostics.addGeneral(ImportedConfig.Pool.appHeaderDifference)
             return pool.settings["sticky.app_header.name"] = .text(name)
         case .header(let name): key = ["header": .text(name)]
         case .query(let name): key = .text("${query:\(name)}")

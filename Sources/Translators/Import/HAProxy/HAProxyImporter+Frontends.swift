@@ -56,9 +56,6 @@ extension HAProxyImporter {
             }
             listener.acceptsIPv4 = !bind.valuelessOptions.contains("v6only")
             readListenerSettings(of: &listener, section, bind)
-            if kind == .http, section.lines.contains(where: bind.isRepeatedForQUIC) {
-                listener.settings["http3"] = "true"
-            }
             let info = ConditionExpression.ListenerInfo(usesTLS: bind.usesTLS, port: bind.port)
             listener.routes = RoutingTreeFlattener(listenerInfo: info, listenerProtocol: kind, diagnostics: diagnostics)
                 .routesGuardingBarePaths(of: steps)
@@ -351,7 +348,17 @@ extension HAProxyImporter {
         } else if bind.valuelessOptions.contains("accept-proxy") || header != nil {
             listener.settings["accept_proxy"] = ImportedConfig.privateNetworks
         }
-        guard bind.usesTLS else { return }
+        if bind.usesTLS { readTLSSettings(of: &listener, section, bind) }
+    }
+
+    private func readTLSSettings(
+        of listener: inout ImportedConfig.Listener,
+        _ section: HAProxySection,
+        _ bind: HAProxyBind
+    ) {
+        if listener.kind == .http, section.lines.contains(where: bind.isRepeatedForQUIC) {
+            listener.settings["http3"] = "true"
+        }
         let listed: [String] = bind.options["crt-list", default: []].flatMap { readLines(of: $0) ?? [] }
         let names: [String] =
             bind.options["default-crt", default: []] + bind.options["crt", default: []]

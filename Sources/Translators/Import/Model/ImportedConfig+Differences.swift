@@ -62,10 +62,6 @@ extension ImportedConfig {
                 "With cors, responses have Vary: Origin, backend Access-Control headers are removed, and "
                     + "Apus responds to OPTIONS preflight requests."
             ),
-            (
-                pools.contains { $0.settings["sticky.app_header"] != nil },
-                "With sticky.app_header, clients see the session ID with a prefix."
-            ),
             (has("request_id"), "X-Request-ID is also sent to clients in responses."),
             (
                 pools.contains { $0.settings["sticky.cookie"] != nil },
@@ -133,6 +129,8 @@ extension ImportedConfig {
 }
 
 extension ImportedConfig.Pool {
+    static let appHeaderDifference: String = "With sticky.app_header, clients see the session ID with a prefix."
+
     /// The advice for a server that has slow start but no active health check.
     static let slowStartAdvice: String =
         "without a health_check, slow_start applies only to backends added at run time; set both for the pool"

@@ -133,7 +133,9 @@ extension NginxImporter {
             sticky.option("create")?.lowercased() == "$upstream_\(variable.lowercased())"
         {
             switch NginxBuiltinVariables.conditionSubject(forVariable: String(variable)) {
-            case .header(let name): return pool.settings["sticky.app_header.name"] = .text(name)
+            case .header(let name):
+                diagnostics.addGeneral(ImportedConfig.Pool.appHeaderDifference)
+                return pool.settings["sticky.app_header.name"] = .text(name)
             case .cookie(let name):
                 diagnostics.add(
                     .mayBreak,

@@ -28,6 +28,10 @@ extension NginxImporter {
         let isProxied: Bool = status == nil && !servesStaticFiles
         let intercepts: Bool =
             isProxied && (scope.isOn("proxy_intercept_errors") || scope.isOn("grpc_intercept_errors"))
+        func changeError(_ code: Int, by page: NginxDirective, to status: Int, _ headers: Settings) {
+            let status: Int = page.newErrorStatus ?? status
+            settings.changeError(code, to: status, headers: headers, skipsBackends: isProxied && !intercepts)
+        }
         // A proxy generates these 5xx statuses itself, so an error page that covers all four is imported as the `5xx` page.
         let usual: Set = [500, 502, 503, 504]
         var statuses: [Int] = []
@@ -50,14 +54,8 @@ extension NginxImporter {
                 statuses += codes
                 for code in codes where possible.contains(code) {
                     settings[["error_pages", "\(code)"]] = inline.page
-                    let newStatus: Int =
-                        directive.newErrorStatus ?? (directive.arguments.contains("=") ? inline.status : code)
-                    settings.changeError(
-                        code,
-                        to: newStatus,
-                        headers: inline.headers,
-                        skipsBackends: isProxied && !intercepts
-                    )
+                    let newStatus: Int = directive.arguments.contains("=") ? inline.status : code
+                    changeError(code, by: directive, to: newStatus, inline.headers)
                 }
                 continue
             }
@@ -72,14 +70,8 @@ extension NginxImporter {
             statuses += codes
             for code in codes where possible.contains(code) {
                 let headers: Setting = isURL ? ["location": .text(page)] : [:]
-                let newStatus: Int =
-                    directive.newErrorStatus ?? (isURL ? 302 : directive.arguments.contains("=") ? 200 : code)
-                settings.changeError(
-                    code,
-                    to: newStatus,
-                    headers: headers.settings,
-                    skipsBackends: isProxied && !intercepts
-                )
+                let newStatus: Int = isURL ? 302 : directive.arguments.contains("=") ? 200 : code
+                changeError(code, by: directive, to: newStatus, headers.settings)
             }
             guard let path else { continue }
             if codes.contains(where: possible.contains) {
