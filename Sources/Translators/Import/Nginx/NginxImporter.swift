@@ -239,7 +239,11 @@ final class NginxImporter {
         }) {
             all.append("an alias may serve an index file without redirecting /dir to /dir/")
         }
-        if directives.contains(where: { $0.name == "proxy_pass" }) { all.append("X-Accel-Redirect is not followed") }
+        if directives.contains(where: { $0.name == "proxy_pass" }) {
+            all.append(
+                "X-Accel-Redirect is not followed, and X-Accel-Charset, X-Accel-Limit-Rate and X-Pad reach clients"
+            )
+        }
         return all
     }
 
