@@ -37,6 +37,7 @@ test_with_sanitizer() {
 compare_imports() {
     python3 -B Integration/import-differential/compare.py "$APUS" --count 1000 &&
         python3 -B Integration/import-differential/access.py "$APUS" --count 1000 &&
+        python3 -B Integration/import-differential/protections.py "$APUS" --count 400 &&
         python3 -B Integration/import-differential/pools.py "$APUS" --count 300 &&
         python3 -B Integration/import-differential/caches.py "$APUS"
 }
