@@ -40,6 +40,11 @@ import Testing
         #expect(isSlow(cold, usual: usual, hosts: ["canary", "new", "old"]))
     }
 
+    @Test func turning_the_cache_on_is_no_slowdown() {
+        #expect(!isSlow(traffic(hits: 920, slow: 80), usual: traffic(hits: 0, slow: 80)))
+        #expect(isSlow(traffic(hits: 500, slow: 500), usual: traffic(hits: 0, slow: 80)))
+    }
+
     @Test(arguments: [["canary"], ["canary", "new"]])
     func hits_hide_no_slowdown(hosts: [String]) {
         #expect(isSlow(traffic(hits: 920, slow: 80), usual: traffic(hits: 920, slow: 0), hosts: hosts))

@@ -12,12 +12,16 @@ struct CanaryAnalysis {
         let toleratedIncrease: Double
         /// Whether this metric can only be evaluated by comparison with nodes that still serve the old revision.
         let needsControlGroup: Bool
-        var excludesHits: Bool = false
+        /// The share of requests up to which cache hits are left out.
+        ///
+        /// Further hits stand for the baseline's fast misses, or turning a cache on would leave only the slow ones.
+        var excludedHitShare: Double = 0
         let count: (RequestOutcomeCounts) -> Int
 
         /// The number of requests among which the metric counts.
         func total(_ outcomes: RequestOutcomeCounts) -> Int {
-            max(0, outcomes.requests - (excludesHits ? outcomes.hits : 0))
+            let usualHits: Int = Int(exactly: (Double(outcomes.requests) * excludedHitShare).rounded()) ?? 0
+            return max(0, outcomes.requests - min(outcomes.hits, usualHits))
         }
     }
 
@@ -244,9 +248,9 @@ struct CanaryAnalysis {
         if excludesHits, reference.withoutHits.requests < Self.minBaselineRequests { return nil }
         let measured: (RequestOutcomeCounts) -> RequestOutcomeCounts = { excludesHits ? $0.withoutHits : $0 }
         let baselines: [RequestOutcomeCounts] = [before, others].map(measured)
+        let hitShare: Double = excludesHits ? Double(reference.hits) / Double(reference.requests) : 0
         let excused: Double =
-            Self.repairedShare(of: measured(canaryOutcomes), relativeTo: baselines)
-            + (excludesHits ? coldShare(relativeTo: reference) : 0)
+            Self.repairedShare(of: measured(canaryOutcomes), relativeTo: baselines) + coldShare(usualHitShare: hitShare)
         let baseline = baselines.map { control -> Int in
             var rest = control.durationBucketCounts.reduce(0, +) * 9 / 10
             return control.durationBucketCounts.firstIndex { count in
@@ -260,16 +264,15 @@ struct CanaryAnalysis {
             label: "took more than \(TrafficStats.durationBucketBounds[bound] / 1_000) ms",
             toleratedIncrease: 0.1 + excused,
             needsControlGroup: true,
-            excludesHits: excludesHits
+            excludedHitShare: hitShare
         ) {
             measured($0).durationBucketCounts.dropFirst(bound + 1).reduce(0, +)
         }
     }
 
     /// Returns the share of the canary's misses that would be hits in the baseline, which does not show how slow they are.
-    private func coldShare(relativeTo baseline: RequestOutcomeCounts) -> Double {
-        let usualHits: Double =
-            Double(canaryOutcomes.requests) * Double(baseline.hits) / Double(max(1, baseline.requests))
+    private func coldShare(usualHitShare: Double) -> Double {
+        let usualHits: Double = Double(canaryOutcomes.requests) * usualHitShare
         return max(0, usualHits - Double(canaryOutcomes.hits)) / Double(max(1, canaryOutcomes.withoutHits.requests))
     }
 
