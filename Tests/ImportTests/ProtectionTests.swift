@@ -46,7 +46,10 @@ import Testing
     @Test(
         "a lost HAProxy protection leads the report",
         arguments: [
-            "rate-limit sessions 5", "http-response del-header X- -m beg", "rspidel ^X-.*",
+            "rate-limit sessions 5",
+            "http-request del-header A\nhttp-request set-header B %[hdr(a)]",
+            "http-request add-header Bad 1 if { req.body_size gt 9 }\nfrontend next\nbind :81\nhttp-request deny if { hdr(bad) 1 }",
+            "http-response del-header X- -m beg", "rspidel ^X-.*",
             "http-request deny if { sc_http_err_rate(0) gt 5 }",
             limit, tracked + limit + " { path /login }", table + "http-request track-sc0 src,ipmask(24)\n" + limit,
             tracked.replacing("(1m)", with: "(7d)") + limit,

@@ -111,7 +111,7 @@ import Testing
         let acl = "\nacl named hdr(a) b"
         #expect(
             try site("http-request \(change)\nhttp-request \(reader)\(acl)").remarks == [
-                "5 \(reader.hasPrefix("deny") ? "unprotected" : "changed") http-request \(reader)"
+                "5 \(reader.hasPrefix("deny") || change == "del-header A" ? "unprotected" : "changed") http-request \(reader)"
             ]
         )
         #expect(try site("http-request \(reader)\nhttp-request \(change)\(acl)").remarks == [])

@@ -32,7 +32,12 @@ extension HAProxyImporter {
         for rule in rules {
             if let part = changes.first(where: { rule.reads($0, in: section) }) {
                 let advice = "in Apus, the rule sees the original \(part.name), not the one an earlier rule changed"
-                diagnostics.add(rule.isProtection ? .unprotected : .changed, rule.origin, advice)
+                // A copy of a removed or overwritten header would pass the client's value on.
+                let copiesHeader: Bool = changes.contains {
+                    guard case .header = $0, let own = rule.modifiedRequestAttribute else { return false }
+                    return own != $0 && rule.reads($0, in: section)
+                }
+                diagnostics.add(rule.isProtection || copiesHeader ? .unprotected : .changed, rule.origin, advice)
             }
             if let part = rule.modifiedRequestAttribute, !changes.contains(part) { changes.append(part) }
         }

@@ -22,6 +22,12 @@ final class HAProxyImporter {
     private(set) var errorGroupsByName: [String: [HAProxyLine]] = [:]
     /// All sections with their defaults, before variables are inlined.
     private(set) var writtenSections: [HAProxySection] = []
+    /// The lowercase text of the rules that protect or route requests, with their ACLs.
+    private(set) lazy var textOfAccessRules: String = resolvedSections.flatMap { section in
+        section.lines.filter { $0.isProtection || $0.words[0] == "use_backend" }.map {
+            $0.textWithACLDefinitions(of: section)
+        }
+    }.joined(separator: "\n").lowercased()
     /// The text of all HAProxy ACL conditions that test cookies.
     private(set) var textOfLinesTestingCookies = ""
     /// The Apus `maps` entries that are generated for HAProxy format strings and conditions.

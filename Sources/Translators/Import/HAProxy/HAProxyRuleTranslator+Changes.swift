@@ -201,7 +201,7 @@ extension HAProxyRuleTranslator {
 
     private func reportUnsupported(_ line: HAProxyLine) -> [RouteModification]? {
         diagnostics.add(
-            line.keyword.contains("replace-") ? .unprotected : .notImported,
+            line.keyword.contains("replace-") || marksRequests(line) ? .unprotected : .notImported,
             line.text,
             at: line.position,
             "unsupported rule: set request_headers, response_headers or rewrite for the routes"

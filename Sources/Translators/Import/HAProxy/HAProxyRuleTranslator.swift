@@ -34,14 +34,8 @@ struct HAProxyRuleTranslator {
         ///
         /// Otherwise clients could spoof or see a header that the rule would have overwritten or removed.
         var fallbackIfDropped: ((inout Settings) -> Void)?
-        /// The rule, if it overwrites a header's value, which dropping it would reveal.
-        var overwritingRule: HAProxyLine?
-
-        func recordingOverwrite(by line: HAProxyLine) -> Self {
-            var change: Self = self
-            if line.overwritesHeader { change.overwritingRule = line }
-            return change
-        }
+        /// The rule, if dropping it would lose a protection.
+        var protectiveRule: HAProxyLine?
     }
 
     /// The maximum number of distinct conditions on header or path rules per route.
@@ -88,11 +82,11 @@ struct HAProxyRuleTranslator {
                 )
                 steps.append(Self.applyingModifications(to: step, changes.filter(\.isRateLimit)))
             } else if let rules = translateResponseRule(line, when: when) {
-                changes += rules.map { $0.recordingOverwrite(by: line) }
+                changes += rules.map { markingProtection(of: $0, by: line) }
             } else if let change = translateHeaderOrPathRule(line, when: when) {
                 steps += unanchoredSteps(of: line, when: when, before: lines[(index + 1)...], laterSteps)
                 changes += change.map { change in
-                    var change = change.recordingOverwrite(by: line)
+                    var change = markingProtection(of: change, by: line)
                     let path: ConditionExpression? = rewritten?.undoingRewrite(in: change.pathCondition)
                     change.when = ConditionExpression.all([change.when, path ?? change.pathCondition]).simplified
                     // If there are too many conditional path rewrites to import, replace each with a 501 response now.
@@ -129,6 +123,20 @@ struct HAProxyRuleTranslator {
             + following.map { Self.applyingModifications(to: $0, changes) }
     }
 
+    private func markingProtection(of change: RouteModification, by line: HAProxyLine) -> RouteModification {
+        var change: RouteModification = change
+        if line.overwritesHeader || marksRequests(line) { change.protectiveRule = line }
+        return change
+    }
+
+    /// Whether a rule sets a request header that an access rule or `use_backend` in any section tests.
+    func marksRequests(_ line: HAProxyLine) -> Bool {
+        guard ["http-request set-header", "http-request add-header"].contains(line.keyword),
+            let name = line.arguments.first?.lowercased(), name != "host"
+        else { return false }
+        return importer.textOfAccessRules.contains("(\(name))") || importer.textOfAccessRules.contains("(\(name),")
+    }
+
     /// Reports an untranslatable `allow` rule if a later rule of its kind now denies the clients that it exempted.
     private func reportLostAllowRule(_ line: HAProxyLine, kind: String, before laterRules: ArraySlice<HAProxyLine>) {
         guard laterRules.contains(where: { $0.keyword.hasPrefix(kind) && $0.deniesClients }) else { return }
@@ -153,11 +161,11 @@ struct HAProxyRuleTranslator {
                 return change
             }
             guard change.pathRewrite == nil else { return replacingRewriteWith501(change) }
-            if change.fallbackIfDropped == nil, let rule = change.overwritingRule {
+            if let rule = change.protectiveRule {
                 diagnostics.add(
                     .unprotected,
                     rule.origin,
-                    "too many conditions, so the header keeps its value: add the rule to the routes"
+                    "too many conditions, so this rule is dropped: add it to the routes"
                 )
             }
             return change.fallbackIfDropped.map {
