@@ -16,7 +16,7 @@ import Testing
 
     @Test(arguments: [
         ("path_sub /my%20docs", "/my docs.*", 0), ("path_beg /my%20docs", "/my%20docs", 0),
-        ("path_sub %2F", ".*%2F.*", 1),
+        ("path_sub %2F", ".*%2F.*", 2),
     ])
     func haproxyDenyRule(condition: String, regex: String, remarkCount: Int) throws {
         let imported = try site("http-request deny if { \(condition) }", backend: "server a 10.0.0.1:80")

@@ -93,6 +93,14 @@ import Testing
                 "http-request deny if { src_http_req_rate gt 5 } !{ src 10.0.0.9 } || { src_conn_cur gt 2 }",
                 "except: 10.0.0.9} client_limit: {connections: 2}"
             ),
+            (
+                "http-request track-sc0 hdr(x-forwarded-for)\nhttp-request deny if { sc0_http_req_rate gt 5 }",
+                "key: client_ip"
+            ),
+            (
+                "http-request set-src hdr(a) if { src 10.0.0.9 }\nhttp-request deny if { src 192.0.2.1 }",
+                "must send one address"
+            ),
             ("stats uri /admin?stats", "{path: /admin, maps: {is-stats: {present: true}}}"),
             ("use_backend %[ssl_fc_sni,lower]", "{maps: {sni: other}} pool: other"),
             ("mode tcp\nuse_backend other if { req.ssl_sni -m end a.example }", #"sni: [a.example, "*.a.example"]"#),

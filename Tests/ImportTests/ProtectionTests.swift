@@ -31,7 +31,9 @@ import Testing
     @Test(
         "a lost nginx protection leads the report",
         arguments: [
-            "limit_req zone=none;", "limit_req zone=odd;", "limit_conn none 1;", "more_clear_headers X-*;",
+            "limit_req zone=none;", #"if ($request_uri ~ "\.\./") { return 403; }"#,
+            "limit_req zone=one burst=5 delay=1;", "limit_req zone=odd;", "limit_conn none 1;",
+            "more_clear_headers X-*;",
             "location /a { limit_conn open 1; \(proxy) } location /b { limit_conn open 1; \(proxy) }",
             "if (-f /srv/blocked/$host) { return 403; }",
             "location ^~ /a { } location /a/b { \(proxy) } location ~ x$ { deny all; }",
@@ -46,7 +48,8 @@ import Testing
     @Test(
         "a lost HAProxy protection leads the report",
         arguments: [
-            "rate-limit sessions 5",
+            "rate-limit sessions 5", "http-request deny if { path_sub .. }",
+            "acl a url_sub %3C\nhttp-request deny if a",
             "http-request del-header A\nhttp-request set-header B %[hdr(a)]",
             "http-request add-header Bad 1 if { req.body_size gt 9 }\nfrontend next\nbind :81\nhttp-request deny if { hdr(bad) 1 }",
             "http-response del-header X- -m beg", "rspidel ^X-.*",

@@ -136,6 +136,15 @@ extension HAProxyLine {
     /// Describes how the condition of a protective rule may miss requests that it matched in HAProxy.
     fileprivate func lostProtection(in section: HAProxySection) -> String? {
         guard words.contains("if") || words.contains("unless"), isProtection else { return nil }
+        for test in textWithACLDefinitions(of: section).matches(
+            of: #/\{ (path|url|base|capture\.req\.uri)(?:q|_\w{3})?[ ,](.*?)(?= [{}](?: |$)|$)/#
+        ) {
+            // The importer decodes the spaces in a literal path.
+            let isLiteral: Bool = test.1 == "path" && !test.0.contains("reg ")
+            if RawPathPattern.isRaw(String(isLiteral ? test.2.replacing("%20", with: "") : test.2)) {
+                return RawPathPattern.advice
+            }
+        }
         // A test of request data never matches in a response rule, so its negation always does.
         let isNegated: Bool = words.contains { $0 == "unless" || $0.hasPrefix("!") }
         return Self.fetchDifference(in: textWithACLDefinitions(of: section))

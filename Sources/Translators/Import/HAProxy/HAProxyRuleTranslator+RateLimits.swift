@@ -173,6 +173,14 @@ extension HAProxyRuleTranslator {
         switch fetch.requestAttribute {
         case .client: return "client_ip"
         case .path: return "path"
+        case .header("x-forwarded-for"):
+            // HAProxy reads the last address. A client could vary the whole header at will.
+            diagnostics.add(
+                .changed,
+                origin,
+                "Apus counts by client IP: list the proxy that sends this header in trusted_proxies"
+            )
+            return "client_ip"
         case .header(let name) where !fetch.name.hasSuffix("_ip"): return ["header": .text(name)]
         case .cookie(let name): return ["cookie": .text(name)]
         default: break

@@ -56,6 +56,15 @@ extension ImportedConfig {
         ) {
             $0.kind == .http && $0.routes.contains(where: \.isProxied) && $0.settings["trusted_proxies"] == nil
         }
+        let expectations: KeyValuePairs<String, String> = [
+            "trusted_proxies":
+                "trusted proxies must always send X-Forwarded-For, or address rules read a client's Forwarded header",
+            "client_ip_header":
+                "the proxy must send one address in client_ip_header, or address rules test the proxy's address",
+        ]
+        for (key, advice) in expectations {
+            report(advice) { $0.settings[key] != nil && $0.routes.contains(where: testsClientIP) }
+        }
         for key in ["trusted_proxies", "accept_proxy"] {
             let advice: String = "\(key) lists the private networks: replace them with your proxies' addresses"
             let guessed: [Int] = report(advice) {

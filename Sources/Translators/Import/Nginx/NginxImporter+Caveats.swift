@@ -11,6 +11,9 @@ extension NginxImporter {
         let all: [NginxDirective] = main + main.flatMap(\.descendants)
         for directive in all {
             if let advice = Self.caveat(of: directive, among: all) { reportBehaviorDifference(directive, advice) }
+            if Self.deniesRawPaths(directive, among: all) {
+                diagnostics.add(.unprotected, directive.origin, RawPathPattern.advice)
+            }
             if directive.name == "location" { reportRestoredPrefix(in: directive) }
             if directive.name == "proxy_set_header", directive.firstArgument.lowercased() == "upgrade",
                 !["", "websocket"].contains(directive.arguments.last?.lowercased())
@@ -18,6 +21,20 @@ extension NginxImporter {
                 diagnostics.add(.mayBreak, directive.text, at: directive.position, ImportDiagnostic.upgradeAdvice)
             }
         }
+    }
+
+    /// Whether an `if` or `map` looks for raw parts of `$request_uri`, and denies them directly or through a variable.
+    private static func deniesRawPaths(_ directive: NginxDirective, among all: [NginxDirective]) -> Bool {
+        guard ["if", "map"].contains(directive.name), directive.text.contains("$request_uri") else { return false }
+        let isMap: Bool = directive.name == "map"
+        guard (isMap ? directive.descendants.map(\.name) : directive.arguments).contains(where: RawPathPattern.isRaw)
+        else { return false }
+        let variables: [String] =
+            isMap
+            ? Array(directive.arguments.suffix(1))
+            : directive.descendants.filter { $0.name == "set" }.map(\.firstArgument)
+        return directive.hasProtection
+            || all.contains { $0.name == "if" && $0.hasProtection && variables.contains(where: $0.text.contains) }
     }
 
     private func reportRestoredPrefix(in location: NginxDirective) {

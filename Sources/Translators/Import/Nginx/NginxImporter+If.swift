@@ -179,6 +179,7 @@ extension NginxImporter {
         let dependsOnRequest = file.contains("$")
         if dependsOnRequest, !words[0].hasPrefix("!"), file.contains("remote_addr") { return nil }
         if !dependsOnRequest, file.hasPrefix("/"), !words[0].hasSuffix("x") {
+            diagnostics.addGeneral("file_exists does not distinguish files from directories.")
             let exists: ConditionExpression = .condition(.fileExists(file), [.anything])
             return words[0].hasPrefix("!") ? .not(exists) : exists
         }

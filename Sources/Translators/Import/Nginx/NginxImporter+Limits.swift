@@ -45,7 +45,11 @@ extension NginxImporter {
         let undelayed: Int = limit.arguments.contains("nodelay") ? burst : limit.option("delay").flatMap(Int.init) ?? 0
         guard undelayed < burst else { return settings }
         guard undelayed == 0 else {
-            reportBehaviorDifference(limit, "Apus forwards the whole burst at once: set max_delay to delay all of it")
+            reportBehaviorDifference(
+                limit,
+                "Apus forwards the whole burst at once: set max_delay to delay all of it",
+                losesProtection: true
+            )
             return settings
         }
         let seconds: Int = (burst * (rate.hasSuffix("m") ? 60 : 1) - 1) / requests + 1
