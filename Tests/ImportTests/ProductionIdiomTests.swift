@@ -101,6 +101,7 @@ import Testing
                 "http-request set-src hdr(a) if { src 10.0.0.9 }\nhttp-request deny if { src 192.0.2.1 }",
                 "must send one address"
             ),
+            (#"http-request replace-path ^([^\ :]*)\ /(.*) \1\ /\2"#, "nothing to do for: http-request replace-path"),
             ("stats uri /admin?stats", "{path: /admin, maps: {is-stats: {present: true}}}"),
             ("use_backend %[ssl_fc_sni,lower]", "{maps: {sni: other}} pool: other"),
             ("mode tcp\nuse_backend other if { req.ssl_sni -m end a.example }", #"sni: [a.example, "*.a.example"]"#),

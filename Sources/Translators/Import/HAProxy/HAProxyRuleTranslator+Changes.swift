@@ -285,6 +285,11 @@ extension HAProxyRuleTranslator {
     {
         var change: SimplifiedPathRewrite?
         if isRegexReplace, arguments.count > 1 {
+            // A regex that was copied from `reqrep` expects the space in a request line.
+            if !arguments[0].contains("|"), arguments[0].contains(") /") {
+                diagnostics.add(.unneeded, line.origin, "no path contains a space")
+                return []
+            }
             change = SimplifiedPathRewrite(
                 arguments[0],
                 arguments[1].unescapedReplacement.replacing(#/\\(\d)/#) { "$\($0.output.1)" }
