@@ -185,7 +185,8 @@ extension NginxImporter {
         }
         let advice =
             dependsOnRequest
-            ? "file tests are not supported: the file is assumed to be missing"
+            ? (internalRedirectDepth > 0 ? "after an internal redirect, " : "")
+                + "this file test is not supported: the file is assumed to be missing"
             : "the file test is evaluated once, at import: add a route manually if the file is created"
         reportBehaviorDifference(
             directive,
