@@ -22,6 +22,14 @@ import Testing
         }
     }
 
+    @Test func every_tag_of_a_joined_value_is_stripped() throws {
+        let harness = try ProxyHarness(web: "pool: main", main: Self.pool)
+        defer { harness.end() }
+        let tag = "apus1.AAAAAAAAAAAAAAAA~"
+        let request = try harness.roundTrip("/", ["X-SID: \(tag)a, \(tag)b,,\(tag)c, d"]).requests.values.first
+        #expect(request?.contains("X-SID: a, b,,c, d\r\n") == true)
+    }
+
     @Test func an_invalid_tag_is_hashed() throws {
         let harness = try ProxyHarness(web: "pool: main", main: Self.pool)
         defer { harness.end() }

@@ -73,7 +73,16 @@ package enum StickyCookieBackendTag {
 
     /// Returns the head with the tags removed from the values of a header; nil if it has no such value.
     package static func untaggingHeaders(named name: [UInt8], in head: UnsafeRawBufferPointer) -> [UInt8]? {
-        replacingValues(of: name, in: head) { value in withUntaggedCookieValue(value) { Array($0) } }
+        replacingValues(of: name, in: head) { value in
+            // A client may join repeated response headers with commas, each with its own tag.
+            let items: [[UInt8]] = value.split(separator: Octet.comma, omittingEmptySubsequences: false).map { item in
+                let space: [UInt8] = Array(item.prefix { ByteClass.isSpaceOrTab($0) })
+                return withUntaggedCookieValue(UnsafeRawBufferPointer(rebasing: item.dropFirst(space.count))) {
+                    space + $0
+                }
+            }
+            return Array(items.joined(separator: [Octet.comma]))
+        }
     }
 
     private static func replacingValues(
