@@ -133,13 +133,15 @@ make_image() {
     package=apus_${VERSION}_$architecture
     require_packages debian-archive-keyring mmdebstrap python3
     cp "$package.deb" "$WORK/apus.deb"
-    as_root unshare --mount --propagation private mmdebstrap --quiet --variant=apt --format=null \
+    # Ubuntu's apt does not trust Debian's keys, and mmdebstrap adds `signed-by` only to a mirror that is given as a URL.
+    as_root unshare --mount --propagation private mmdebstrap --variant=apt --format=null \
+        --keyring=/usr/share/keyrings/debian-archive-keyring.gpg \
         --customize-hook="copy-in $WORK/apus.deb $scripts/collect.sh $scripts/check-updates.sh /srv" \
         --customize-hook='chroot "$1" sh /srv/collect.sh /srv/apus.deb /image' \
         --customize-hook='chroot "$1" sh /srv/check-updates.sh' \
         --customize-hook="tar-out /image $WORK/image.tar" bookworm - "$DEBIAN_MIRROR" "deb $DEBIAN_MIRROR bookworm-updates main" \
         "deb $SECURITY_MIRROR bookworm-security main" >"$WORK/image.log" 2>&1 ||
-        die "the image cannot be built: $(tail -n 10 "$WORK/image.log")"
+        die "the image cannot be built: $(tail -n 20 "$WORK/image.log")"
     "$scripts/image.py" "$WORK/image.tar" "$name" "$architecture" | gzip --no-name >"$WORK/image.tar.gz"
     mv "$WORK/image.tar.gz" "$package.image.tar.gz"
 }
