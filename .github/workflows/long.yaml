@@ -12,7 +12,7 @@ jobs:
     outputs:
       groups: ${{ steps.list.outputs.groups }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # Takes each step's first group, so that no step runs twice.
       - id: list
         shell: bash
@@ -30,10 +30,10 @@ jobs:
       APUS_GATEWAY_API: ${{ github.workspace }}/.build-gateway-api
     steps:
       # Earlier releases are built from the history.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0}
       - if: matrix.group == 'services'
-        uses: actions/checkout@v4
+        uses: actions/checkout@v7
         with: {repository: kubernetes-sigs/gateway-api, ref: v1.6.1, path: .build-gateway-api}
       - uses: ./.github/actions/check
         with: {command: "Integration/check-long.sh ${{ matrix.group }}"}
@@ -45,13 +45,13 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/check
         with: {command: .ci/run tests release-demo http-versions package, cache: "false"}
   docker:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: Integration/docker.sh demo --seconds 10
       - run: Integration/docker.sh test
       - run: Integration/docker.sh package

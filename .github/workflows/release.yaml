@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       # The previous release is built from the history.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0}
       - uses: ./.github/actions/check
         with: {command: Integration/check-long.sh release}
@@ -25,13 +25,13 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: |
           sudo chown --recursive root .
           sudo docker run --rm --volume "$PWD:/apus" --workdir /apus swift:6.3.1-bookworm \
             Packaging/release.sh "$GITHUB_REF_NAME" package contents
           sudo Packaging/release.sh "$GITHUB_REF_NAME" image contents
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: {name: "${{ matrix.runner }}", path: .build-release, include-hidden-files: true}
   publish:
     needs: build
@@ -40,8 +40,8 @@ jobs:
       contents: write
       packages: write
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: {pattern: "ubuntu-*", path: .build-release, merge-multiple: true}
       - if: vars.APUS_RELEASE_URL
         run: Packaging/release.sh "$GITHUB_REF_NAME" repository
@@ -49,7 +49,7 @@ jobs:
           APUS_RELEASE_KEY: ${{ secrets.APUS_RELEASE_KEY }}
           APUS_RELEASE_URL: ${{ vars.APUS_RELEASE_URL }}
       - if: vars.APUS_RELEASE_URL
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: {name: repository, path: .build-release/repository, include-hidden-files: true, overwrite: true}
       - run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"

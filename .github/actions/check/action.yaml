@@ -10,16 +10,16 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
     # The hashed files name the dependencies, the compiler and its options. The first job that passes with a build saves it.
     - if: inputs.cache == 'true'
-      uses: actions/cache@v4
+      uses: actions/cache@v5
       with:
         path: .build-debug
         key: debug-${{ runner.arch }}-${{ hashFiles('Package.swift', 'Integration/lib.sh', '.github/actions/check/action.yaml') }}
     - if: inputs.cache == 'true'
-      uses: actions/cache@v4
+      uses: actions/cache@v5
       with:
         path: .build
         key: release-${{ runner.arch }}-${{ hashFiles('Package.swift', 'Integration/lib.sh', '.github/actions/check/action.yaml') }}
