@@ -28,6 +28,32 @@ simulate_clusters() {
         --skip DrawnScenarioTests
 }
 
+build_tests() {
+    prepare_debug_build
+    swift build "${DEBUG_FLAGS[@]}" --build-tests
+}
+
+# Unlike `swift test`, this plans no build, and fails if no test matches: run_built_tests VARIABLE=VALUE FILTER
+run_built_tests() {
+    env "$1" "$DEBUG_PRODUCTS/apusPackageTests.xctest" --testing-library swift-testing --filter "$2"
+}
+
+run_simulation_seeds() {
+    build_tests
+    run_built_tests APUS_SIMULATION_SEEDS=1000 ClusterSimulationTests/generated
+    run_built_tests APUS_SIMULATION_SEEDS=200 'HealthSimulationTests/generated|LimitSimulationTests/limits_hold|RolloutInvariantTests'
+    run_built_tests APUS_SIMULATION_SEEDS=50 HealthSimulationTests/lostChecks
+    run_built_tests APUS_SIMULATION_SEEDS=15 ActiveSimulationTests/generated
+}
+
+# Continues after the seeds of a normal run. APUS_LONG_SECONDS would draw new ones, and so make a release fail by chance.
+run_fuzz_seeds() {
+    local seed
+    build_tests
+    for seed in {20..39}; do run_built_tests "APUS_SEED=$seed" TenantIsolationTests/fuzzIsolation; done
+    for seed in {150..399}; do run_built_tests "APUS_SEED=$seed" 'LabelFuzzTests/anyLabels|ImportFuzzTests/haproxyInput'; done
+}
+
 # HeapTrimmerTests measures glibc's allocator, which the sanitizer replaces.
 test_with_sanitizer() {
     APUS_BUILD_DIRECTORY=$APUS_ROOT/.build-asan APUS_ONLY=Cryptography,Encoders,EventLoops,HTTPWire,Multiplexing,Proxy,Routing \
@@ -65,6 +91,8 @@ each_step() {
     local revision
     "$1" fuzzing random-tests step env APUS_LONG_SECONDS=600 Integration/test.sh
     "$1" fuzzing fuzzers step Integration/fuzz.sh
+    "$1" fuzzing,release fuzz-seeds step run_fuzz_seeds
+    "$1" simulations,release simulation-seeds step run_simulation_seeds
     "$1" simulations cluster-simulations step simulate_clusters
     "$1" simulations room-simulations step env APUS_SIMULATION_SEEDS=300 Integration/test.sh --filter RoomSimulationTests
     "$1" simulations,release drawn-simulations step env APUS_SIMULATION_FIRST=7001 APUS_SIMULATION_SEEDS=1000 \
