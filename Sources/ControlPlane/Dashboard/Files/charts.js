@@ -130,6 +130,11 @@ export function chart(label, values, format, pick) {
   return frame;
 }
 
+/** The key in the API's traffic figures for each property of a point. */
+const TRAFFIC_KEYS = {
+  requests: "requests_per_second", failures: "failures_per_second", inFlight: "in_flight", median: "p50_seconds", slowest: "p99_seconds",
+};
+
 const clock = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", second: "2-digit" });
 
 /**
@@ -143,10 +148,7 @@ export function tile(label, measure) {
   let now = null;
   let picked = null;
   const show = () => {
-    const point = picked && {
-      requests_per_second: picked.requests, failures_per_second: picked.failures, in_flight: picked.inFlight,
-      p50_seconds: picked.median, p99_seconds: picked.slowest,
-    };
+    const point = picked && Object.fromEntries(Object.entries(TRAFFIC_KEYS).map(([property, key]) => [key, picked[property]]));
     const traffic = point ?? now;
     if (!traffic) return;
     setText(value, measure.read(traffic));
@@ -158,13 +160,20 @@ export function tile(label, measure) {
   });
   const peak = make("span.peak");
   const element = make("div.tile", {}, make("h3", {}, make("span", {}, label), peak), make("p.numbers", {}, value, note), picture);
+  let [top, period] = [null, ""];
+  // The history is averaged and lags behind, so the current value can exceed all its points.
+  const showPeak = () => {
+    const current = now?.[TRAFFIC_KEYS[measure.values[0]]] ?? 0;
+    setText(peak, top === null ? "" : `peak ${measure.format(Math.max(top, current))} in ${period}`);
+  };
   element.update = (traffic) => {
     now = traffic;
     show();
+    showPeak();
   };
   element.draw = (history, ...place) => {
-    const top = picture.update(history, ...place);
-    setText(peak, top === null ? "" : `peak ${measure.format(top)} in ${history.length}`);
+    [top, period] = [picture.update(history, ...place), history.length];
+    showPeak();
   };
   return element;
 }
