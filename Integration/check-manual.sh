@@ -170,7 +170,7 @@ check_observing() {
     find_command docs/observing.md 'apus dashboard '
     check_page "$COMMAND"
     find_command docs/observing.md 'ssh '
-    check_page "${COMMAND#*example.com }"
+    check_page "${COMMAND#*example.com sudo }"
 }
 
 # Checks that the link printed by a command opens the dashboard: check_page COMMAND
