@@ -21,7 +21,7 @@ struct RequestRulesTests {
     @Test func credentialsAndOverrides() {
         for name in [
             "Cookie", "AUTHORIZATION", "X_Api_Key", "private-token", "X-Forwarded-Client-Cert", "x.user2",
-            "X-SessionToken", "AppKey", "x-clientsecret-2",
+            "X-SessionToken", "AppKey", "x-clientsecret-2", "X-Amzn-Oidc-Data", "X-MS-CLIENT-PRINCIPAL", "Signature",
         ] {
             #expect(read("\(name): a").traits.hasCredentials, "\(name)")
         }

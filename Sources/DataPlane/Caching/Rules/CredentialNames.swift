@@ -5,7 +5,8 @@ enum CredentialNames {
     /// The parts of header names that suggest credentials, besides those that end in `token`, `key` or `secret`.
     private static let words: HeaderNameSet = HeaderNameSet([
         "cookie", "authorization", "auth", "authentication", "authenticated", "session", "sessionid", "user", "userid",
-        "username", "email", "jwt", "password", "cert",
+        "username", "email", "jwt", "password", "cert", "credential", "credentials", "oidc", "identity", "principal",
+        "signature",
     ])
 
     /// Whether browsers send a header for everyone, whatever its name suggests.
