@@ -103,6 +103,15 @@ import Testing
         )
     }
 
+    @Test(arguments: ["0-1", "0-0,2-2", "9-", "0-1\r\nIf-Range: \"2\""]) func otherRangesGoToTheBackend(range: String)
+        throws
+    {
+        let site = try CachedSite()
+        try site.fill("Accept-Ranges: bytes\r\nETag: \"1\"\r\n")
+        try site.send("Range: bytes=\(range)\r\n")
+        #expect(site.fetches == (range == "0-1" ? 0 : 1))
+    }
+
     @Test(arguments: ["text/html", "image/png"]) func pagesVaryByCredentialNames(type: String) throws {
         let site = try CachedSite()
         try site.send("Cookie: a=1; b=1\r\n")

@@ -215,7 +215,7 @@ final class CacheFill: ResponseObserver {
     private func fail(_ context: FilterContext) -> SuppliedResponse? {
         self.end(.failed, nil, context)
         guard self.hasClient, let entry = self.filter.store.fallback(for: self.fetch, now: context.worker.now),
-            !self.responder.failsPrecondition(entry, context)
+            !self.responder.needsBackend(entry, context)
         else { return nil }
         context.pool?.current.metrics.hiddenFailures &+= 1
         return self.responder.respond(with: entry, as: .stale, context)

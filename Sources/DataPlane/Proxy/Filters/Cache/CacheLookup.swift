@@ -48,7 +48,7 @@ final class CacheLookup: FilterState {
         let responder: CacheResponder = CacheResponder(request: request, traits: self.traits)
         switch lookup {
         case .fresh(let entry):
-            if responder.failsPrecondition(entry, context) { break }
+            if responder.needsBackend(entry, context) { break }
             return .supply(responder.respond(with: entry, as: self.wait == nil ? .hit : .collapsed, context))
         case .stale(let entry, let refresh, let hidesFailure):
             if let refresh {
@@ -57,7 +57,7 @@ final class CacheLookup: FilterState {
                     context
                 )
             }
-            if responder.failsPrecondition(entry, context) { break }
+            if responder.needsBackend(entry, context) { break }
             if hidesFailure { context.pool?.current.metrics.hiddenFailures &+= 1 }
             return .supply(responder.respond(with: entry, as: .stale, context))
         case .wait(let fetch):

@@ -10,13 +10,11 @@ struct CacheResponder {
     let request: ByteBuffer
     let traits: RequestRules.Traits
 
-    /// Whether the request insists on another version, which the backend may have (RFC 9111 section 4.3.2).
+    /// Whether the backend may satisfy a precondition (RFC 9111 section 4.3.2) or a range that the entry does not.
     @inline(__always)
-    func failsPrecondition(_ entry: CacheEntry, _ context: FilterContext) -> Bool {
+    func needsBackend(_ entry: CacheEntry, _ context: FilterContext) -> Bool {
         self.traits.isRestricted
-            && entry.response.head.withUnsafeBytes {
-                self.evaluatePreconditions(entry.response, $0, context) == .preconditionFailed
-            }
+            && entry.response.head.withUnsafeBytes { self.needsBackend(entry.response, $0, context) }
     }
 
     func respond(with entry: CacheEntry, as result: CacheResult, _ context: FilterContext) -> SuppliedResponse {
@@ -47,6 +45,20 @@ struct CacheResponder {
         head.writeStaticString(Self.endOfHead(for: result))
         let body: StoredBody = unsafeDowncast(response.body, to: StoredBody.self)
         return SuppliedResponse(head: head, body: body, offset: offset, origin: response.origin)
+    }
+
+    private func needsBackend(_ response: CachedResponse, _ stored: UnsafeRawBufferPointer, _ context: FilterContext)
+        -> Bool
+    {
+        switch self.evaluatePreconditions(response, stored, context) {
+        case .preconditionFailed: return true
+        case .notModified, .partial: return false
+        case .rangeNotSatisfiable, .whole:
+            // The file may have grown or changed, or the request has several ranges.
+            return context.method == .get && response.status == 200
+                && HeaderLines.joinedValues(of: "accept-ranges", in: stored) == Array("bytes".utf8)
+                && self.request.withUnsafeReadableBytes { HeaderLines($0).contains { $0.isNamed("range") } }
+        }
     }
 
     private static func endOfHead(for result: CacheResult) -> StaticString {
