@@ -8,6 +8,7 @@ extension CertificateIssuanceStateMachine {
             if desired?.email != self.desired?.email { needsContactUpdate = true }
             let before = self.desired?.settingsHash
             self.desired = desired
+            releaseUnwantedClaims()
             if let before, let settings = desired?.settingsHash, before != settings {
                 clearBackoff(revertingToSettingsHash: settings)
             }

@@ -44,6 +44,8 @@ extension CertificateIssuanceStateMachine {
         if needsScheduling || nextSchedulingAt.map({ $0 <= now }) ?? false {
             needsScheduling = false
             scheduleJobs()
+            // This run may have freed a slot for a job that it had already passed.
+            if needsScheduling { requestTimer(at: now) }
             nextSchedulingAt = nextTimerAt
         } else if let nextSchedulingAt {
             requestTimer(at: nextSchedulingAt)
@@ -55,6 +57,7 @@ extension CertificateIssuanceStateMachine {
     private mutating func scheduleJobs() {
         guard let desired, hasCompletedInitialSync else { return }
         updateAccountEmailIfNeeded(desired)
+        var dueJobs: [(time: Int, job: ACMEJob)] = []
         for name in [""] + desired.names {
             let job = ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)
             guard settingsHashByRunningJob[job] == nil else { continue }
@@ -64,13 +67,24 @@ extension CertificateIssuanceStateMachine {
                 continue
             }
             if due <= wallClockSeconds {
-                claimJobIfEligible(job)
+                dueJobs.append((due, job))
             } else {
                 releaseJobClaim(job)
                 // Wake at least hourly, since the wall clock may be adjusted.
                 requestTimer(at: now + min(.seconds(due - wallClockSeconds), .seconds(3_600)))
             }
             if !name.isEmpty { pollRenewalInfo(job) }
+        }
+        // The longest wait goes first, so that names that keep failing slowly cannot occupy all slots.
+        for (_, job) in dueJobs.sorted(by: <) { claimJobIfEligible(job) }
+    }
+
+    /// Releases the claims on jobs that are no longer configured, which the scheduler does not visit.
+    mutating func releaseUnwantedClaims() {
+        let names: Set<String> = Set([""] + (desired?.names ?? []))
+        for job in Set(claimTimeByJob.keys).union(dueSinceByJob.keys)
+        where job.acmeDirectoryURL != desired?.acmeDirectoryURL || !names.contains(job.name) {
+            releaseJobClaim(job)
         }
     }
 
