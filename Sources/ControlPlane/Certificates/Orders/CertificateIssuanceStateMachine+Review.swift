@@ -149,7 +149,7 @@ extension CertificateIssuanceStateMachine {
         }
         let since = dueSinceByJob[job] ?? now
         dueSinceByJob[job] = since
-        let turn = since + Self.claimDelayPerRank * claimRank(for: job)
+        let turn = since + Self.claimDelayPerRank * claimRank(for: job, afterFailures: orderState.failures)
         guard now >= turn else { return requestTimer(at: turn) }
         guard claimTimeByJob.count + settingsHashByRunningJob.count < Self.maxConcurrentJobs else { return }
         let own = localMemberName
@@ -207,6 +207,14 @@ extension CertificateIssuanceStateMachine {
         let rank = otherMembers.count { (StableHash.hash("\($0) \(job.name)"), $0) < localSortKey }
         claimRankByJob[job] = rank
         return rank
+    }
+
+    /// Rotates the ranks as an order keeps failing, since only some members may be able to reach the CA.
+    ///
+    /// Each member gets two retries in a row, one for each challenge type.
+    private mutating func claimRank(for job: ACMEJob, afterFailures failures: Int) -> Int {
+        let count: Int = otherMembers.count + 1
+        return (claimRank(for: job) + (failures + 1) / 2) % count
     }
 
     /// Starts a certificate job once all members have acknowledged this node's claim on it, or the wait has timed out.
