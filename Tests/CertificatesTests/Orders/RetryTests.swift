@@ -173,6 +173,5 @@ import Testing
         #expect(Set([missing, wrong, runnable, right].map(\.fingerprint)).count == 4)
         section.contactEmail = "ops@a.test"
         #expect(!right.isUpToDate(with: section) && ACMEOrderSettings(section).fingerprint != right.fingerprint)
-        #expect(right.fingerprint(for: ["a.test"]) != right.fingerprint(for: ["a.test", "b.test"]))
     }
 }

@@ -30,8 +30,6 @@ struct ACMEOrderSettings: Sendable {
             && self.fileStamps == newSettings.referencedFilePaths.map { FileChangeStamp(path: $0) }
     }
 
-    func fingerprint(for names: [String]) -> String { Self.fingerprint(self.fingerprint, names) }
-
     private static func fingerprint(_ text: String, _ parts: [String]) -> String {
         String(StableHash.hash(([text] + parts).joined(separator: "\n")), radix: 16)
     }

@@ -10,13 +10,14 @@ extension CertificateIssuanceStateMachine {
             self.desired = desired
             releaseUnwantedClaims()
             if let before, let settings = desired?.settingsHash, before != settings {
+                attributeLegacyFailures(toSettingsHash: before)
                 clearBackoff(revertingToSettingsHash: settings)
             }
         case .members(let members, let own):
             self.localMemberName = own
             updateMembers(members)
         case .copyRequested(let member): copyRecords(from: member)
-        case .synced: if !hasCompletedInitialSync { (hasCompletedInitialSync, clusterJoinedAt) = (true, now) }
+        case .synced: finishStartup()
         case .announced(let digest, let member): compareDigest(digest, of: member)
         case .pulled(let records, let member): receive(records, from: member)
         case .timer: break
@@ -30,6 +31,13 @@ extension CertificateIssuanceStateMachine {
             apply(renewalWindow, to: job, pollAgainAfter: pause)
         case .renewalRequested(let name): requestRenewal(of: name)
         }
+    }
+
+    private mutating func finishStartup() {
+        guard !hasCompletedInitialSync else { return }
+        (hasCompletedInitialSync, clusterJoinedAt) = (true, now)
+        // Members with other settings would take this for a reason to retry.
+        if otherMembers.isEmpty, let desired { attributeLegacyFailures(toSettingsHash: desired.settingsHash) }
     }
 
     private mutating func updateACMEClockOffset(serverTime time: Int) {
@@ -122,6 +130,14 @@ extension CertificateIssuanceStateMachine {
         job.isAccountJob
             ? publishedCertificateState?.certificates.values.min { $0.notAfter < $1.notAfter }
             : publishedCertificateState?.certificates[job.name]
+    }
+
+    /// Adds settings to the backoffs that an earlier release recorded, so that other settings end them.
+    private mutating func attributeLegacyFailures(toSettingsHash settingsHash: String) {
+        for (job, orderState) in orderStates
+        where orderState.failedSettingsHashes == nil && orderState.retryAt ?? 0 > wallClockSeconds {
+            updateOrderState(job) { $0.failedSettingsHashes = [settingsHash] }
+        }
     }
 
     /// Allows an immediate retry of failed orders when the configuration reverts to ACME settings that failed earlier.

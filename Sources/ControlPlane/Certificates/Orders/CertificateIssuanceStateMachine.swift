@@ -20,7 +20,7 @@ struct CertificateIssuanceStateMachine: Sendable {
         ///
         /// Names that share a certificate are joined with spaces.
         var names: [String]
-        /// A hash of all local settings that affect ACME orders, including the domain names.
+        /// A hash of all local settings that affect ACME orders; it does not depend on ``names``.
         var settingsHash = ""
         /// The operator's contact address for the CA.
         var email: String?

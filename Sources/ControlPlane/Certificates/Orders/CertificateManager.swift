@@ -202,7 +202,7 @@ package final class CertificateManager: @unchecked Sendable {
                 CertificateIssuanceStateMachine.DesiredState(
                     acmeDirectoryURL: acmeServer.settings.acmeSettings.acmeServer.directoryURL,
                     names: names,
-                    settingsHash: acmeServer.settings.fingerprint(for: names),
+                    settingsHash: acmeServer.settings.fingerprint,
                     email: acmeServer.settings.acmeSettings.contactEmail,
                     challenges: ACMEOrderStateMachine.ChallengeType.allowed(by: acmeServer.settings.acmeSettings)
                 )

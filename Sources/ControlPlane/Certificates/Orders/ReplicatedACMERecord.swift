@@ -238,8 +238,7 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
     var retryAt: Int?
     /// The hashes of the ACME settings with which ordering failed, most recent last.
     ///
-    /// Nil if an earlier release wrote the record, in which case changing the settings does not bypass the retry
-    /// backoff.
+    /// Nil if an earlier release wrote the record, in which case no settings count as untried.
     var failedSettingsHashes: [String]?
     /// The renewal time in Unix seconds, chosen from the CA's suggested window.
     var renewAt: Int?
@@ -254,7 +253,8 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
         case failures = "failures"
         case error = "error"
         case retryAt = "retryAt"
-        case failedSettingsHashes = "tried"
+        // Releases up to 0.4.0 use "tried" for hashes that include all names. Without that key, they keep the backoff.
+        case failedSettingsHashes = "failedSettings"
         case renewAt = "renewAt"
         case isRenewalRequested = "isRequested"
     }
