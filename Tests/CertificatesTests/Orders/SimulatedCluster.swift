@@ -278,7 +278,7 @@ struct SimulatedCluster {
             let notBefore = Self.beginning + Int(now.components.seconds)
             let text = """
                 {"name":"\(job.name)","chain":"chain \(issued)","key":"key","notBefore":\(notBefore),\
-                "notAfter":\(notBefore + life + issued),"issuer":"ca","identifier":"a.b","account":"x"}
+                "notAfter":\(notBefore + life + issued),"issuer":"ca","identifier":"a.\(issued)","account":"x"}
                 """
             guard let certificate = CanonicalJSON.decode(IssuedCertificate.self, from: Array(text.utf8)) else { return }
             deliver(node, .ended(job, .issued(certificate)))

@@ -2,7 +2,7 @@ extension CertificateIssuanceStateMachine {
     mutating func handle(_ event: Event) {
         switch event {
         case .restored(let records):
-            for record in records { _ = applyIfNewer(record) }
+            for record in records { _ = merge(record) }
         case .configured(let desired):
             if desired != self.desired { (needsListenerUpdate, jobsByDomain) = (true, nil) }
             if desired?.email != self.desired?.email { needsContactUpdate = true }
@@ -67,45 +67,52 @@ extension CertificateIssuanceStateMachine {
         let settings = settingsHashByRunningJob.removeValue(forKey: job) ?? ""
         challengeReplicationStartByJob[job] = nil
         dueSinceByJob[job] = nil
+        // Another member may have obtained the certificate while this node was paused or cut off.
+        let isObsolete: Bool =
+            certificateIDAtOrderStart.removeValue(forKey: job).map { $0 != certificateID(of: job) } ?? false
         switch outcome {
         case .account(let account):
             write(account, at: job.acmeDirectoryURL)
             updateOrderState(job) { $0 = ACMEOrderState() }
+        case .issued(let certificate) where isObsolete && certificate.notAfter <= certificates[job]?.notAfter ?? 0:
+            abandonOrder(of: job)
+        case .issued(let certificate) where certificate.notAfter <= wallClockSeconds:
+            recordFailure(.init(text: "ACME server returned an expired certificate"), of: job, settingsHash: settings)
         case .issued(let certificate):
             writeRecord(certificate, key: job.certificateRecordKey, tieBreaker: UInt64(max(0, certificate.notAfter)))
             updateOrderState(job) { $0 = ACMEOrderState() }
             renewalInfoDueAt[job] = now
-        case .failed(let failure):
-            let (wall, certificate) = (wallClockSeconds, certificateInUse(for: job))
-            if let url = failure.closedAccountURL, accountsByDirectoryURL[job.acmeDirectoryURL]?.url == url {
-                writeRecord(ClusterACMEAccount.tombstone, key: ClusterACMEAccount.recordKey(job.acmeDirectoryURL))
-            }
-            updateOrderState(job) { orderState in
-                orderState.owner = nil
-                orderState.keyAuthorizations = nil
-                orderState.failures += 1
-                let isOrderOver = !failure.isTemporary || orderState.failures.isMultiple(of: Self.maxFailuresPerOrder)
-                if isOrderOver { (orderState.order, orderState.key) = (nil, nil) }
-                orderState.error = failure.text
-                let retryAfterSeconds = failure.retryAfter.map { Int($0.components.seconds) + 1 } ?? 0
-                let pause = Self.retryDelaySeconds(
-                    failureCount: orderState.failures,
-                    currentCertificate: certificate,
-                    at: wall
-                )
-                orderState.retryAt =
-                    wall
-                    + max(failure.isTemporary ? min(pause, Self.maxTemporaryBackoffSeconds) : pause, retryAfterSeconds)
-                orderState.failedSettingsHashes =
-                    (orderState.failedSettingsHashes ?? []).filter { $0 != settings }.suffix(
-                        Self.maxFailedSettingsHashes - 1
-                    )
-                    + [
-                        settings
-                    ]
-            }
-        case .dropped:
-            updateOrderState(job) { $0.owner = nil }
+        case .failed where isObsolete, .dropped where isObsolete: abandonOrder(of: job)
+        case .failed(let failure): recordFailure(failure, of: job, settingsHash: settings)
+        case .dropped: updateOrderState(job) { $0.owner = nil }
+        }
+    }
+
+    /// Removes this node's order from a job's state, so that no member resumes it.
+    private mutating func abandonOrder(of job: ACMEJob) {
+        guard orderStates[job]?.owner == localMemberName else { return }
+        updateOrderState(job) { ($0.owner, $0.order, $0.key, $0.keyAuthorizations) = (nil, nil, nil, nil) }
+    }
+
+    private mutating func recordFailure(_ failure: ACMEOrderStateMachine.Failure, of job: ACMEJob, settingsHash: String)
+    {
+        let (wall, certificate) = (wallClockSeconds, certificateInUse(for: job))
+        if let url = failure.closedAccountURL, accountsByDirectoryURL[job.acmeDirectoryURL]?.url == url {
+            writeRecord(ClusterACMEAccount.tombstone, key: ClusterACMEAccount.recordKey(job.acmeDirectoryURL))
+        }
+        let failures: Int = (orderStates[job]?.failures ?? 0) + 1
+        var delay: Int = Self.retryDelaySeconds(failureCount: failures, currentCertificate: certificate, at: wall)
+        if failure.isTemporary { delay = min(delay, Self.maxTemporaryBackoffSeconds) }
+        if let retryAfter = failure.retryAfter {
+            delay = max(delay, Int(retryAfter.components.seconds) + 1)
+        }
+        let canResume: Bool = failure.isTemporary && !failures.isMultiple(of: Self.maxFailuresPerOrder)
+        updateOrderState(job) { orderState in
+            (orderState.owner, orderState.keyAuthorizations) = (nil, nil)
+            if !canResume { (orderState.order, orderState.key) = (nil, nil) }
+            (orderState.failures, orderState.error, orderState.retryAt) = (failures, failure.text, wall + delay)
+            let others: [String] = (orderState.failedSettingsHashes ?? []).filter { $0 != settingsHash }
+            orderState.failedSettingsHashes = others.suffix(Self.maxFailedSettingsHashes - 1) + [settingsHash]
         }
     }
 

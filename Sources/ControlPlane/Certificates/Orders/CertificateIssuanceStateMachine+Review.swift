@@ -61,7 +61,6 @@ extension CertificateIssuanceStateMachine {
         for name in [""] + desired.names {
             let job = ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)
             guard settingsHashByRunningJob[job] == nil else { continue }
-            clearObsoleteFailure(of: job)
             guard let due = dueTime(of: job) else {
                 releaseJobClaim(job)
                 continue
@@ -101,17 +100,6 @@ extension CertificateIssuanceStateMachine {
         guard account.email != desired.email else { return }
         settingsHashByRunningJob[job] = desired.settingsHash
         effects.append(.begin(JobAssignment(job: job, account: account)))
-    }
-
-    private func certificateGeneration(of job: ACMEJob) -> UInt64 {
-        store.records[job.certificateRecordKey]?.generation ?? 0
-    }
-
-    /// Withdraws the failure of this node's order if another member has obtained the certificate since that order began.
-    private mutating func clearObsoleteFailure(of job: ACMEJob) {
-        guard let generation = generationAtOrderStart[job], generation != certificateGeneration(of: job) else { return }
-        generationAtOrderStart[job] = nil
-        if orderStates[job]?.error != nil { updateOrderState(job) { $0 = ACMEOrderState() } }
     }
 
     private mutating func releaseJobClaim(_ job: ACMEJob) {
@@ -226,7 +214,7 @@ extension CertificateIssuanceStateMachine {
         }
         claimTimeByJob[job] = nil
         settingsHashByRunningJob[job] = desired?.settingsHash ?? ""
-        generationAtOrderStart[job] = certificateGeneration(of: job)
+        certificateIDAtOrderStart[job] = certificateID(of: job)
         let (orderState, account, before) = (
             orderStates[job] ?? ACMEOrderState(), accountsByDirectoryURL[job.acmeDirectoryURL], certificates[job]
         )

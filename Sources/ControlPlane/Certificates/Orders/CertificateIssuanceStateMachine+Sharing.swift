@@ -51,7 +51,7 @@ extension CertificateIssuanceStateMachine {
     mutating func receive(_ records: [ReplicatedACMERecord]?, from member: String) {
         guard membersWithPullInProgress.remove(member) != nil else { return }
         var isNew = false
-        for record in records ?? [] where applyIfNewer(record) { isNew = true }
+        for record in records ?? [] where merge(record) { isNew = true }
         if isNew { needsSaving = true }
         if membersToPullAgain.remove(member) != nil || isNew {
             // Responses are size-limited, so the member may have more certificate records. Requesting them also

@@ -200,8 +200,10 @@ struct CertificateIssuanceStateMachine: Sendable {
     var claimTimeByJob: [ACMEJob: Duration] = [:]
     /// The running jobs and the settings hash that each started with.
     var settingsHashByRunningJob: [ACMEJob: String] = [:]
-    /// The generation of each certificate's record when this node last began to order it.
-    var generationAtOrderStart: [ACMEJob: UInt64] = [:]
+    /// The identifier of the certificate that each running job set out to replace.
+    var certificateIDAtOrderStart: [ACMEJob: String] = [:]
+    /// The certificate that last replaced its own expired successor, by record key.
+    var reinstatedCertificateIDs: [String: String] = [:]
     /// When each job started replicating its challenge responses.
     var challengeReplicationStartByJob: [ACMEJob: Duration] = [:]
     /// When each certificate job's replicated state last changed.
@@ -298,26 +300,35 @@ struct CertificateIssuanceStateMachine: Sendable {
                 new.certificates[name] =
                     certificates[ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)]
             }
-            let missing = desired.names.filter { new.certificates[$0] == nil }
-            if !missing.isEmpty { new.certificates.merge(fallbackCertificates(for: missing)) { first, _ in first } }
+            addFallbackCertificates(to: &new.certificates, for: desired.names)
         }
         guard new != publishedCertificateState else { return }
         publishedCertificateState = new
         effects.append(.publish(new))
     }
 
-    /// Returns stored certificates to serve until the configured ones are issued.
+    /// Adds stored certificates to serve while the configured ones are missing or expired.
     ///
     /// A substitute may come from another CA or cover a different set of domain names. Each name gets the certificate
     /// that expires last.
-    private func fallbackCertificates(for namesWithoutCertificate: [String]) -> [String: IssuedCertificate] {
+    private func addFallbackCertificates(to served: inout [String: IssuedCertificate], for names: [String]) {
+        let lacking: [String] = names.filter { served[$0]?.notAfter ?? .min <= wallClockSeconds }
+        guard !lacking.isEmpty else { return }
         var best: [String: IssuedCertificate] = [:]
         for certificate in certificates.values {
             for name in ACMEJob.splitNames(certificate.name) {
                 if certificate.notAfter > best[name]?.notAfter ?? .min { best[name] = certificate }
             }
         }
-        let found = namesWithoutCertificate.flatMap { ACMEJob.splitNames($0) }.compactMap { best[$0] }
-        return Dictionary(found.map { ($0.name, $0) }) { first, _ in first }
+        for name in lacking {
+            let found: [IssuedCertificate] = ACMEJob.splitNames(name).compactMap { best[$0] }
+            if let expired = served[name] {
+                guard found.allSatisfy({ $0.isValid(at: wallClockSeconds) && $0.isNewer(than: expired) }) else {
+                    continue
+                }
+                served[name] = nil
+            }
+            served.merge(found.map { ($0.name, $0) }) { first, _ in first }
+        }
     }
 }

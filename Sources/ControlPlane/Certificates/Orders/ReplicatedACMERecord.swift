@@ -212,6 +212,14 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
         self.account = account
     }
 
+    /// Whether the validity has begun by a Unix time, allowing for a CA whose clock is slightly ahead.
+    func hasBegun(at time: Int) -> Bool { notBefore <= time + CertificateIssuanceStateMachine.maxClockSkewSeconds }
+
+    func isValid(at time: Int) -> Bool { hasBegun(at: time) && time < notAfter }
+
+    /// Whether this certificate both begins and ends later than `other`.
+    func isNewer(than other: IssuedCertificate) -> Bool { notBefore > other.notBefore && notAfter > other.notAfter }
+
     /// The renewal time if the CA suggests none: after two thirds of the certificate's lifetime.
     ///
     /// A per-name jitter of up to 5% of the lifetime is subtracted to spread out renewals.
@@ -244,6 +252,8 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
     var renewAt: Int?
     /// Whether an operator has forced a renewal.
     var isRenewalRequested: Bool?
+    /// The identifier of the certificate that the writer had; empty if it had none, and nil from releases up to 0.4.0.
+    var certificateID: String?
 
     private enum CodingKeys: String, CodingKey {
         case owner = "owner"
@@ -257,6 +267,15 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
         case failedSettingsHashes = "failedSettings"
         case renewAt = "renewAt"
         case isRenewalRequested = "isRequested"
+        case certificateID = "certificate"
+    }
+
+    /// Whether this state concerns the renewal of `certificate`, rather than of one that it has replaced.
+    func applies(to certificate: IssuedCertificate?) -> Bool {
+        guard let certificate else { return true }
+        if let certificateID { return certificateID == certificate.identifier }
+        guard owner == nil, isRenewalRequested != true, let time = retryAt ?? renewAt else { return true }
+        return time >= certificate.notBefore
     }
 }
 
