@@ -104,7 +104,9 @@ extension CertificateIssuanceStateMachine {
         var delay: Int = Self.retryDelaySeconds(failureCount: failures, currentCertificate: certificate, at: wall)
         if failure.isTemporary { delay = min(delay, Self.maxTemporaryBackoffSeconds) }
         if let retryAfter = failure.retryAfter {
-            delay = max(delay, Int(retryAfter.components.seconds) + 1)
+            // Leave time for another attempt before the certificate expires, but always accept a day.
+            let limit: Int = certificate.map { max(86_400, ($0.notAfter - wall) / 2) } ?? .max
+            delay = max(delay, min(Int(retryAfter.components.seconds), limit, Self.maxRetryAfterSeconds) + 1)
         }
         let canResume: Bool = failure.isTemporary && !failures.isMultiple(of: Self.maxFailuresPerOrder)
         updateOrderState(job) { orderState in

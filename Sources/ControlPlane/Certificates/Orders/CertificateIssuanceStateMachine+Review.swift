@@ -12,20 +12,28 @@ extension CertificateIssuanceStateMachine {
         let orderState = orderStates[job] ?? ACMEOrderState()
         if job.isAccountJob {
             return accountsByDirectoryURL[job.acmeDirectoryURL] == nil && !desired.names.isEmpty
-                ? backoffEnd(orderState) : nil
+                ? backoffEnd(orderState, of: job) : nil
         }
         guard accountsByDirectoryURL[job.acmeDirectoryURL] != nil else { return nil }
         var due = 0
         if let renewal = defaultRenewalTimes[job], orderState.isRenewalRequested != true {
             due = orderState.renewAt ?? renewal
         }
-        return max(due, backoffEnd(orderState))
+        return max(due, backoffEnd(orderState, of: job))
     }
 
     /// Returns when a failed order may be retried, in Unix seconds, or 0 if this node's ACME settings have not been
     /// tried yet.
-    private func backoffEnd(_ orderState: ACMEOrderState) -> Int {
-        hasUntriedACMESettings(for: orderState) ? 0 : orderState.retryAt ?? 0
+    private func backoffEnd(_ orderState: ACMEOrderState, of job: ACMEJob) -> Int {
+        guard let retryAt = orderState.retryAt, !hasUntriedACMESettings(for: orderState) else { return 0 }
+        guard retryAt > latestPlausibleRetryTime else { return retryAt }
+        // The writer's clock or this one is wrong, so count from the record's arrival.
+        let age: Duration = now - (lastChangeTimeByJob[job] ?? now)
+        return wallClockSeconds - Int(age.components.seconds) + Self.maxTemporaryBackoffSeconds
+    }
+
+    private var latestPlausibleRetryTime: Int {
+        wallClockSeconds + Self.maxRetryAfterSeconds + Self.maxClockSkewSeconds
     }
 
     /// Whether this node's ACME settings differ from those of every failed attempt to order the certificate.
@@ -141,7 +149,9 @@ extension CertificateIssuanceStateMachine {
         guard now >= turn else { return requestTimer(at: turn) }
         guard claimTimeByJob.count + settingsHashByRunningJob.count < Self.maxConcurrentJobs else { return }
         let own = localMemberName
-        updateOrderState(job) { $0.owner = own }
+        // Otherwise, this update would restart a backoff that counts from the record's arrival.
+        let retryAt: Int? = orderState.retryAt.map { $0 > latestPlausibleRetryTime ? wallClockSeconds : $0 }
+        updateOrderState(job) { ($0.owner, $0.retryAt) = (own, retryAt) }
         claimTimeByJob[job] = now
         startJobOnceClaimConfirmed(job, claimedAt: now)
     }

@@ -157,6 +157,8 @@ struct CertificateIssuanceStateMachine: Sendable {
     static let maxFailedSettingsHashes = 32
     /// The maximum backoff in seconds after a temporary failure.
     static let maxTemporaryBackoffSeconds = 3_600
+    /// The longest `Retry-After` that is obeyed, which is the longest period of Let's Encrypt's rate limits.
+    static let maxRetryAfterSeconds: Int = 7 * 86_400
     /// The maximum time that ACME validation waits for all members to acknowledge the challenge responses.
     static let challengeReplicationTimeout = Duration.seconds(2)
     /// The minimum interval between broadcasts of the digest of this node's certificate records.
