@@ -215,8 +215,12 @@ struct SimulatedCluster {
                 guard let assignment = nodes[node].work[job] else { continue }
                 send(.step(assignment, stage: 2), to: node, after: delay(20...2_000))
             case .publish(let published): nodes[node].published = published
-            case .fetchRenewalInfo(let job, _):
-                send(.event(.renewalInfoReceived(job, nil, again: .seconds(21_600))), to: node, after: .seconds(1))
+            case .fetchRenewalInfo(let job, let certificate):
+                send(
+                    .event(.renewalInfoReceived(job, .init(), certificateID: certificate.identifier)),
+                    to: node,
+                    after: .seconds(1)
+                )
             case .copied(let member, _):
                 guard nodes[node].sources.remove(member) != nil, nodes[node].sources.isEmpty else { continue }
                 send(.event(.synced), to: node, after: .zero)

@@ -11,8 +11,6 @@ struct ACMEClient: Sendable {
     /// A certificate chain needs a few thousand.
     private static let maxResponseSize = 1 << 20
     private static let timeout = Duration.seconds(30)
-    /// The polling interval for renewal information if the server sends no `Retry-After`.
-    private static let defaultRenewalInfoPollInterval = Duration.seconds(6 * 3_600)
 
     let client: HTTPClient
 
@@ -83,20 +81,20 @@ struct ACMEClient: Sendable {
 
     /// Fetches a certificate's ACME Renewal Information (RFC 9773).
     ///
-    /// - Returns: The suggested window if any, the server's time, and the delay before the next poll.
-    func fetchRenewalWindow(
+    /// - Returns: The result, and the server's time.
+    func fetchRenewalInfo(
         of certificate: IssuedCertificate,
         directoryURL directory: String
-    ) async -> (window: ACMERenewalWindow?, time: Int?, pause: Duration) {
-        guard let (response, time) = try? await self.send(.init(method: .get, url: directory)), response.status == 200
-        else {
-            return (nil, nil, Self.defaultRenewalInfoPollInterval)
+    ) async -> (info: ACMERenewalInfo, time: Int?) {
+        let result = try? await self.send(.init(method: .get, url: directory))
+        guard let (response, time) = result, response.status == 200 else {
+            return (ACMERenewalInfo(result?.response), nil)
         }
-        guard let baseURL = CanonicalJSON.decode(ACMEDirectory.self, from: response.body)?.renewalInfo,
-            case let url = baseURL + (baseURL.hasSuffix("/") ? "" : "/") + certificate.identifier,
-            let (advice, _) = try? await self.send(.init(method: .get, url: url)), advice.status == 200
-        else { return (nil, time, Self.defaultRenewalInfoPollInterval) }
-        return (ACMERenewalWindow(advice.body), time, advice.retryAfter ?? Self.defaultRenewalInfoPollInterval)
+        guard let baseURL = CanonicalJSON.decode(ACMEDirectory.self, from: response.body)?.renewalInfo else {
+            return (ACMERenewalInfo(), time)
+        }
+        let url: String = baseURL + (baseURL.hasSuffix("/") ? "" : "/") + certificate.identifier
+        return (ACMERenewalInfo(try? await self.send(.init(method: .get, url: url)).response), time)
     }
 }
 

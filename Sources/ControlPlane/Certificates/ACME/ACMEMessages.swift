@@ -158,31 +158,3 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
         return String(words.joined(separator: " ").prefix(maxMessageLength))
     }
 }
-
-/// The period in which the CA suggests renewing a certificate (RFC 9773).
-struct ACMERenewalWindow: Sendable, Equatable {
-    /// The CA's suggested renewal period, in Unix seconds.
-    var window: ClosedRange<Int>
-
-    private struct Message: Decodable {
-        struct Window: Decodable {
-            var start: String
-            var end: String
-
-            private enum CodingKeys: String, CodingKey { case start, end }
-        }
-
-        var suggestedWindow: Window
-
-        private enum CodingKeys: String, CodingKey { case suggestedWindow }
-    }
-
-    /// Parses a renewal information response; returns nil if it is invalid.
-    init?(_ body: [UInt8]) {
-        guard let message = CanonicalJSON.decode(Message.self, from: body),
-            let start = TimestampParser.parseRFC3339(message.suggestedWindow.start),
-            let end = TimestampParser.parseRFC3339(message.suggestedWindow.end), start <= end
-        else { return nil }
-        window = start...end
-    }
-}

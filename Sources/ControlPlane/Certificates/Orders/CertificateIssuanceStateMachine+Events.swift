@@ -27,8 +27,7 @@ extension CertificateIssuanceStateMachine {
         case .account(let account, let directoryURL):
             // Ignore the update if another member has replaced the ACME account in the meantime.
             if accountsByDirectoryURL[directoryURL]?.key == account.key { write(account, at: directoryURL) }
-        case .renewalInfoReceived(let job, let renewalWindow, let pause):
-            apply(renewalWindow, to: job, pollAgainAfter: pause)
+        case .renewalInfoReceived(let job, let info, let id): if id == certificateID(of: job) { apply(info, to: job) }
         case .renewalRequested(let name): requestRenewal(of: name)
         }
     }
@@ -81,7 +80,6 @@ extension CertificateIssuanceStateMachine {
         case .issued(let certificate):
             writeRecord(certificate, key: job.certificateRecordKey, tieBreaker: UInt64(max(0, certificate.notAfter)))
             updateOrderState(job) { $0 = ACMEOrderState() }
-            renewalInfoDueAt[job] = now
         case .failed where isObsolete, .dropped where isObsolete: abandonOrder(of: job)
         case .failed(let failure): recordFailure(failure, of: job, settingsHash: settings)
         case .dropped: updateOrderState(job) { $0.owner = nil }
@@ -158,18 +156,6 @@ extension CertificateIssuanceStateMachine {
         where orderState.failedSettingsHashes?.dropLast().contains(settingsHash) ?? false {
             updateOrderState(job) { $0.failedSettingsHashes?.removeAll { $0 == settingsHash } }
         }
-    }
-
-    private mutating func apply(
-        _ renewalWindow: ACMERenewalWindow?,
-        to job: ACMEJob,
-        pollAgainAfter delay: Duration
-    ) {
-        renewalInfoDueAt[job] = now + min(max(delay, .seconds(60)), .seconds(86_400))
-        guard let window = renewalWindow?.window, let certificate = certificates[job] else { return }
-        let length = UInt64(window.upperBound - window.lowerBound) + 1
-        let moment = window.lowerBound + Int(StableHash.hash(job.name, salt: certificate.notAfter) % length)
-        if orderStates[job]?.renewAt != moment { updateOrderState(job) { $0.renewAt = moment } }
     }
 
     private mutating func requestRenewal(of certificateName: String) {

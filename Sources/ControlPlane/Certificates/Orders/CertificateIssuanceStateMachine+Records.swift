@@ -75,6 +75,7 @@ extension CertificateIssuanceStateMachine {
         case "certificate":
             certificates[job] = IssuedCertificate(record: text)
             defaultRenewalTimes[job] = certificates[job]?.defaultRenewalTime
+            if hasCompletedInitialSync { (renewalInfoDueAt[job], renewalInfoErrorCounts[job]) = (now, nil) }
             decodeOrderState(of: job)
         case "course":
             decodeOrderState(of: job)

@@ -16,8 +16,10 @@ extension CertificateIssuanceStateMachine {
         }
         guard accountsByDirectoryURL[job.acmeDirectoryURL] != nil else { return nil }
         var due = 0
-        if let renewal = defaultRenewalTimes[job], orderState.isRenewalRequested != true {
-            due = orderState.renewAt ?? renewal
+        if let certificate = certificates[job], let renewal = defaultRenewalTimes[job],
+            orderState.isRenewalRequested != true
+        {
+            due = certificate.clampedRenewalTime(orderState.renewAt ?? renewal)
         }
         return max(due, backoffEnd(orderState, of: job))
     }
@@ -199,7 +201,7 @@ extension CertificateIssuanceStateMachine {
 
     /// Returns how many live members take precedence over this node in ordering a certificate; 0 means this node goes
     /// first.
-    private mutating func claimRank(for job: ACMEJob) -> Int {
+    mutating func claimRank(for job: ACMEJob) -> Int {
         if let rank = claimRankByJob[job] { return rank }
         let localSortKey = (StableHash.hash("\(localMemberName) \(job.name)"), localMemberName)
         let rank = otherMembers.count { (StableHash.hash("\($0) \(job.name)"), $0) < localSortKey }
@@ -258,19 +260,4 @@ extension CertificateIssuanceStateMachine {
         return [orderState.failures.isMultiple(of: 2) ? sorted.last : sorted.first].compactMap(\.self)
     }
 
-    /// Polls the ACME server for renewal information if this node is the member responsible for the certificate.
-    private mutating func pollRenewalInfo(_ job: ACMEJob) {
-        guard defaultRenewalTimes[job] != nil else { return }
-        // Poll within the first minute, then at the interval that the server specifies.
-        let due = renewalInfoDueAt[job] ?? clusterJoinedAt + .seconds(10 + Int64(StableHash.hash(job.name) % 50))
-        renewalInfoDueAt[job] = due
-        guard now >= due else { return requestTimer(at: due) }
-        // Only one member polls the CA for renewal information, but all check again in an hour in case that member has
-        // left. A response from the CA overrides this time.
-        renewalInfoDueAt[job] = now + .seconds(3_600)
-        requestTimer(at: now + .seconds(3_600))
-        if claimRank(for: job) == 0, let certificate = certificates[job] {
-            effects.append(.fetchRenewalInfo(job, certificate))
-        }
-    }
 }

@@ -52,8 +52,8 @@ struct CertificateIssuanceStateMachine: Sendable {
         case ended(ACMEJob, Outcome)
         /// The account's URL or registered email address changed.
         case account(ClusterACMEAccount, authority: String)
-        /// The result of ``Effect/fetchRenewalInfo(_:_:)``: the renewal window, if any, and when to poll again.
-        case renewalInfoReceived(ACMEJob, ACMERenewalWindow?, again: Duration)
+        /// The result of ``Effect/fetchRenewalInfo(_:_:)`` for the certificate with this identifier.
+        case renewalInfoReceived(ACMEJob, ACMERenewalInfo, certificateID: String)
         /// An operator asks for a new certificate for a name.
         case renewalRequested(String)
     }
@@ -110,7 +110,7 @@ struct CertificateIssuanceStateMachine: Sendable {
         case begin(JobAssignment)
         /// Validation may start: the other members have this job's challenge responses, or the wait timed out.
         case replicated(ACMEJob)
-        /// Fetch this certificate's renewal information, and report ``Event/renewalInfoReceived(_:_:again:)``.
+        /// Fetch this certificate's renewal information, and report ``Event/renewalInfoReceived(_:_:certificateID:)``.
         case fetchRenewalInfo(ACMEJob, IssuedCertificate)
         /// Install these certificates and challenge responses.
         case publish(ServedCertificateState)
@@ -212,6 +212,8 @@ struct CertificateIssuanceStateMachine: Sendable {
     var lastChangeTimeByJob: [ACMEJob: Duration] = [:]
     /// When to poll each certificate's renewal information next.
     var renewalInfoDueAt: [ACMEJob: Duration] = [:]
+    /// The number of consecutive temporary errors in polling each certificate's renewal information.
+    var renewalInfoErrorCounts: [ACMEJob: Int] = [:]
     /// Whether anything that affects certificate job scheduling has changed since the scheduler last ran.
     var needsScheduling = true
     /// The time of the next job scheduler run, unless a state change triggers one sooner.

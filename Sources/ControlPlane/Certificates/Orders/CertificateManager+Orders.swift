@@ -55,12 +55,9 @@ extension CertificateManager {
         guard case .success(let client)? = self.acmeServer?.client else { return }
         Task {
             let inquiry = ACMEClient(client: client)
-            let (window, time, pause) = await inquiry.fetchRenewalWindow(
-                of: certificate,
-                directoryURL: job.acmeDirectoryURL
-            )
+            let (info, time) = await inquiry.fetchRenewalInfo(of: certificate, directoryURL: job.acmeDirectoryURL)
             if let time { self.submitEvent(.clock(time)) }
-            self.submitEvent(.renewalInfoReceived(job, window, again: pause))
+            self.submitEvent(.renewalInfoReceived(job, info, certificateID: certificate.identifier))
         }
     }
 }

@@ -220,13 +220,6 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
     /// Whether this certificate both begins and ends later than `other`.
     func isNewer(than other: IssuedCertificate) -> Bool { notBefore > other.notBefore && notAfter > other.notAfter }
 
-    /// The renewal time if the CA suggests none: after two thirds of the certificate's lifetime.
-    ///
-    /// A per-name jitter of up to 5% of the lifetime is subtracted to spread out renewals.
-    var defaultRenewalTime: Int {
-        let life = max(0, notAfter - notBefore)
-        return notBefore + life * 2 / 3 - life / 20 * Int(StableHash.hash(name, salt: notAfter) % 1_000) / 1_000
-    }
 }
 
 /// The replicated state of a certificate's current or most recent ACME order.
