@@ -77,7 +77,9 @@ extension CertificateIssuanceStateMachine {
             abandonOrder(of: job)
         case .issued(let certificate) where certificate.notAfter <= wallClockSeconds:
             recordFailure(.init(text: "ACME server returned an expired certificate"), of: job, settingsHash: settings)
-        case .issued(let certificate):
+        case .issued(var certificate):
+            let isForced: Bool = orderStates[job]?.isRenewalRequested == true
+            certificate.recordArrival(at: wallClockSeconds, replacing: certificates[job], isForced: isForced)
             writeRecord(certificate, key: job.certificateRecordKey, tieBreaker: UInt64(max(0, certificate.notAfter)))
             updateOrderState(job) { $0 = ACMEOrderState() }
         case .failed where isObsolete, .dropped where isObsolete: abandonOrder(of: job)

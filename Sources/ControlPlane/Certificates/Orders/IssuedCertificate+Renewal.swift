@@ -1,5 +1,10 @@
 /// Decides when a certificate is renewed; all times are Unix seconds.
 extension IssuedCertificate {
+    /// The minimum age of a certificate at its renewal, by ``renewalStreak``.
+    ///
+    /// A CA that recalls every certificate thus issues at most five a week, Let's Encrypt's limit for duplicates.
+    private static let renewalBackoffs: [Int] = [0, 60, 86_400, 3 * 86_400, 4 * 86_400]
+
     private var lifetime: Int { max(0, notAfter - notBefore) }
 
     /// The renewal time if the CA suggests none: after two thirds of the lifetime, or half of one under ten days.
@@ -11,6 +16,22 @@ extension IssuedCertificate {
         return notBefore + age - jitter
     }
 
-    /// Limits a renewal time to nine tenths of the lifetime.
-    func clampedRenewalTime(_ time: Int) -> Int { min(time, notBefore + lifetime * 9 / 10) }
+    private var backoffIndex: Int { min(max(renewalStreak ?? 0, 0), Self.renewalBackoffs.count - 1) }
+
+    /// Limits a renewal time to nine tenths of the lifetime, and backs off if certificates keep arriving due.
+    func clampedRenewalTime(_ time: Int) -> Int {
+        let time: Int = min(time, notBefore + lifetime * 9 / 10)
+        guard let obtainedAt else { return time }
+        // The backoff must not let a short-lived certificate expire.
+        return max(time, obtainedAt + min(Self.renewalBackoffs[backoffIndex], (notAfter - obtainedAt + 3) / 4))
+    }
+
+    /// Records when this certificate arrived, and continues the streak of a predecessor that was replaced early.
+    mutating func recordArrival(at time: Int, replacing predecessor: IssuedCertificate?, isForced: Bool) {
+        obtainedAt = time
+        guard let predecessor else { return }
+        let arrival: Int = predecessor.obtainedAt ?? predecessor.notBefore
+        let isEarly: Bool = time - arrival < min(7 * 86_400, (predecessor.notAfter - arrival) / 3)
+        renewalStreak = (isEarly ? predecessor.backoffIndex : 0) + (isForced ? 0 : 1)
+    }
 }

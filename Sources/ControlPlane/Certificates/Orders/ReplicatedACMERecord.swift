@@ -183,6 +183,10 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
     var account: String
     /// The ACME challenge type that succeeded, which the next order tries first.
     var challengeType: String?
+    /// When the order finished, in Unix seconds; nil from releases up to 0.4.0.
+    var obtainedAt: Int?
+    /// The number of automatic renewals in quick succession that led to this certificate.
+    var renewalStreak: Int?
 
     private enum CodingKeys: String, CodingKey {
         case name = "name"
@@ -194,6 +198,8 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
         case identifier = "identifier"
         case account = "account"
         case challengeType = "proof"
+        case obtainedAt = "obtainedAt"
+        case renewalStreak = "renewalStreak"
     }
 
     /// Reads an issued certificate; nil when it does not match this name and this key.
@@ -279,7 +285,9 @@ extension IssuedCertificate {
     /// Decodes a certificate from a replicated record's JSON, or returns nil if it is invalid.
     init?(record text: [UInt8]) {
         guard let certificate = CanonicalJSON.decode(Self.self, from: text),
-            validTimeRange.contains(certificate.notBefore), validTimeRange.contains(certificate.notAfter)
+            [certificate.notBefore, certificate.notAfter, certificate.obtainedAt ?? 0].allSatisfy(
+                validTimeRange.contains
+            )
         else { return nil }
         self = certificate
     }
