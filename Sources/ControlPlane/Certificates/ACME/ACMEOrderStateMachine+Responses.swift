@@ -158,6 +158,7 @@ extension ACMEOrderStateMachine {
                 let way = orderRequest?.challenge.rawValue ?? "challenge"
                 return fail("ACME server offers no \(way) for \(fetchedAuthorization.identifier.value)")
             }
+            guard ACMESyntax.isToken(token.utf8) else { return fail("ACME server sent a token that is not base64url") }
             if let error = challenge.error { lastServerError = error.summary }
             switch challenge.status {
             case "pending" where !isValidationRequested:

@@ -102,6 +102,8 @@ struct ACMEOrderStateMachine: Sendable {
         var text: String
         /// Whether the order can be continued later.
         var isTemporary = false
+        /// Whether the CA has issued the certificate, so that a retry downloads it again instead of ordering a duplicate.
+        var isIssued: Bool = false
         /// The delay that the server requested before the next attempt.
         var retryAfter: Duration?
         /// The URL of the ACME account that the server has closed, if a new account is needed.

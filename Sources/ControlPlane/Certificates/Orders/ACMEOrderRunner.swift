@@ -224,6 +224,7 @@ package struct ACMEOrderRunner: Sendable {
     private func validateIssuedCertificate(_ pem: [UInt8], _ key: P256SigningKey, by machine: ACMEOrderStateMachine)
         -> CertificateIssuanceStateMachine.Outcome
     {
+        if let failure = ACMESyntax.validateChain(pem) { return .failed(failure) }
         let account = machine.account.url ?? ""
         if let chain = self.acmeSettings.preferredChainRootName,
             CertificateMetadata.chainRootIssuerName(of: pem) != chain

@@ -108,7 +108,8 @@ extension CertificateIssuanceStateMachine {
             let limit: Int = certificate.map { max(86_400, ($0.notAfter - wall) / 2) } ?? .max
             delay = max(delay, min(Int(retryAfter.components.seconds), limit, Self.maxRetryAfterSeconds) + 1)
         }
-        let canResume: Bool = failure.isTemporary && !failures.isMultiple(of: Self.maxFailuresPerOrder)
+        let canResume: Bool =
+            (failure.isTemporary || failure.isIssued) && !failures.isMultiple(of: Self.maxFailuresPerOrder)
         updateOrderState(job) { orderState in
             (orderState.owner, orderState.keyAuthorizations) = (nil, nil)
             if !canResume { (orderState.order, orderState.key) = (nil, nil) }

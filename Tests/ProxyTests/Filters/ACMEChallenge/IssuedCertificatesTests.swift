@@ -167,6 +167,7 @@ import Testing
         #expect(self.response(open, path + other) == "\(other).print")
         for wrong in [
             "/", path, path + "short", path + "0123456789/bcdef", path + "0123456789<bcdef", "/x" + path + other,
+            "\(path)0123456789.bcdef", "\(path)0123456789~bcdef", "\(path)0123456789%41def",
         ] {
             #expect(self.response(open, wrong) == nil, "\(wrong)")
         }

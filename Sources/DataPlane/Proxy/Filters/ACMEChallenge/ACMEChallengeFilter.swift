@@ -42,7 +42,7 @@ final class ACMEChallengeFilter: HTTPFilter {
             return nil
         }
         let token = UnsafeRawBufferPointer(rebasing: path.dropFirst(Self.challengePathPrefix.count))
-        guard HeaderSyntax.isToken(token) else { return nil }
+        guard ACMESyntax.isToken(token) else { return nil }
         let text = String(decoding: token, as: UTF8.self)
         return self.issuedCertificates.keyAuthorization(forToken: text, requiresPendingOrder: self.hasChallengeRoute)
             .map {
