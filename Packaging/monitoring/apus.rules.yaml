@@ -145,6 +145,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.certificate }} expires in {{ $value | humanize }} days"
+      - alert: ApusRenewalOverdue
+        expr: apus_problems{kind="renewal_overdue"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a certificate that is due, but no member has tried to renew it for an hour"
+          description: "`apus status` names it, and `apus certificates` shows the orders in progress."
       - alert: ApusRevocationListExpired
         expr: apus_tls_revocation_list_expiry_timestamp_seconds - time() < 0
         labels: {severity: warning}

@@ -5,6 +5,7 @@ import Cluster
 import Control
 import Discovery
 import Logging
+import NIOConcurrencyHelpers
 import NIOCore
 import Proxy
 import ServiceLifecycle
@@ -44,7 +45,9 @@ extension Node {
     }
 }
 
-extension NodeReadiness: CertificateReadinessObserver {}
+extension NodeReadiness: CertificateReadinessObserver {
+    func recordOverdueCertificates(domains: [String]) { self.overdueCertificates.withLockedValue { $0 = domains } }
+}
 
 extension ClusterService: CertificateSyncTransport {}
 

@@ -54,6 +54,8 @@ final class NodeReadiness: Sendable {
     private let state = NIOLockedValueBox(State())
     /// The finding of the ``RevisionMonitor``, which is reported but does not affect readiness.
     let revisionProblem: NIOLockedValueBox<String?> = NIOLockedValueBox(nil)
+    /// The names whose ACME order is overdue, which does not affect readiness either.
+    let overdueCertificates: NIOLockedValueBox<[String]> = NIOLockedValueBox([])
 
     /// Creates the state of a node that is not ready yet.
     ///

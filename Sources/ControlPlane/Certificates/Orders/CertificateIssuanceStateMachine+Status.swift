@@ -36,6 +36,19 @@ extension CertificateIssuanceStateMachine {
         } ?? []
     }
 
+    /// The domain names whose order, or the account registration before it, is due but is making no progress.
+    var domainsAwaitingAttempt: [String] {
+        guard let desired else { return [] }
+        let hasAccount: Bool = accountsByDirectoryURL[desired.acmeDirectoryURL] != nil
+        return desired.names.filter { name in
+            let job = ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: hasAccount ? name : "")
+            guard isDue(job) else { return false }
+            // An attempt begins by replicating its key.
+            guard let orderState = orderStates[job], orderState.owner != nil, orderState.key != nil else { return true }
+            return now >= (lastChangeTimeByJob[job] ?? now) + Self.stalledJobTimeout
+        }
+    }
+
     /// The status of every configured name, in configuration order.
     var statuses: [CertificateStatus] {
         guard let desired else { return [] }

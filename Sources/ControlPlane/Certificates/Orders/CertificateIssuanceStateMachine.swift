@@ -261,7 +261,7 @@ struct CertificateIssuanceStateMachine: Sendable {
         )
     }
 
-    private mutating func advance(to moment: EventTime) {
+    mutating func advance(to moment: EventTime) {
         now = max(now, moment.monotonic)
         wallClockSeconds = moment.wallClockSeconds + acmeServerClockOffset
     }

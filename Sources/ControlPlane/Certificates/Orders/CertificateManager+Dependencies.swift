@@ -6,8 +6,10 @@ package protocol CertificateSyncTransport: Sendable {
     func requestCertificates(fromMember name: String, _ request: [UInt8]) async -> [UInt8]?
 }
 
-/// Receives the certificate status that affects a node's readiness.
+/// Receives the certificate status for a node's readiness report and its problems.
 package protocol CertificateReadinessObserver: Sendable {
     /// Reports the names without a certificate (nil if ACME is unused) and the names whose last order failed.
     func recordPendingCertificates(domains: [String]?, failedDomains: [String])
+    /// Reports the names whose order has been due for an hour without an attempt.
+    func recordOverdueCertificates(domains: [String])
 }

@@ -31,6 +31,7 @@ package final class CertificateManager: @unchecked Sendable {
     /// The transport to other members, or nil if certificates and private keys are not shared with a cluster.
     private var syncTransport: (any CertificateSyncTransport)?
     private var wakeTimer: Scheduled<Void>?
+    private var overdueMonitor: OverdueOrderMonitor = OverdueOrderMonitor()
     private let stopped = NIOLockedValueBox(false)
     var isStopped: Bool { self.stopped.withLockedValue { $0 } }
 
@@ -211,6 +212,9 @@ package final class CertificateManager: @unchecked Sendable {
             self.readinessObserver.recordPendingCertificates(
                 domains: self.stateMachine.domainsWithoutCertificate,
                 failedDomains: self.stateMachine.domainsWithFailedOrder
+            )
+            self.readinessObserver.recordOverdueCertificates(
+                domains: self.overdueMonitor.overdueNames(in: self.stateMachine, at: self.currentTime)
             )
             return self.whenCertificatesPublished()
         }.get()

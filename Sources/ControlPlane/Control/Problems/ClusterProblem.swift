@@ -26,6 +26,7 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         case notReady = "not_ready"
         case seed = "seed"
         case certificate = "certificate"
+        case renewalOverdue = "renewal_overdue"
         case configurationSource = "configuration_source"
     }
 

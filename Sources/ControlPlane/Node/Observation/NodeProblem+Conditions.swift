@@ -4,12 +4,18 @@ import NIOConcurrencyHelpers
 import Statistics
 
 extension NodeProblem {
-    /// Returns the problems with the node's configuration and backend lists.
+    /// Returns the problems with the node's configuration, certificate orders and backend lists.
     static func current(_ readiness: NodeReadiness, _ discovery: Discovery) -> [NodeProblem] {
         var problems: [NodeProblem] = []
         if let text = readiness.lastReload.problem { problems.append(NodeProblem(.warning, .reload, text)) }
         if let text = readiness.revisionProblem.withLockedValue({ $0 }) {
             problems.append(NodeProblem(.warning, .revision, text))
+        }
+        let overdue: [String] = readiness.overdueCertificates.withLockedValue { $0 }
+        if let first = overdue.first {
+            let names: String = overdue.count > 1 ? "\(first) and \(overdue.count - 1) more" : first
+            let text: String = "has waited over an hour for an attempt to renew \(names); see apus certificates"
+            problems.append(NodeProblem(.warning, .renewalOverdue, text))
         }
         var reportedPools: Set<String> = []
         for source in discovery.sourceStatuses {
