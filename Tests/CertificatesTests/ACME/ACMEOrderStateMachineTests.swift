@@ -71,6 +71,18 @@ import Testing
         #expect(server.violations == [])
     }
 
+    @Test(arguments: ["", "../token", "token=", "two words"])
+    mutating func a_token_that_is_not_base64url_is_not_provisioned(token: String) {
+        let text = """
+            {"identifier":{"value":"a.test"},"status":"pending","challenges":\
+            [{"type":"http-01","url":"https://ca.test/challenge/0","status":"pending","token":"\(token)"}]}
+            """
+        server.fixedResponses = [("authorization", .init(status: 200, body: Array(text.utf8)))]
+        var machine = machine()
+        #expect(run(&machine).0 == .failed(.init(text: "ACME server sent a token that is not base64url")))
+        #expect(server.challengeResponses == [])
+    }
+
     @Test mutating func an_account_alone_places_no_order() {
         var machine = ACMEOrderStateMachine(
             directory: MockACMEServer.directory,

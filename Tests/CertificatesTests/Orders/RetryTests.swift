@@ -68,7 +68,7 @@ import Testing
 
     @Test func an_outage_does_not_let_a_certificate_of_a_day_expire() {
         var cluster = SimulatedCluster(count: 1, seed: 13)
-        cluster.life = 86_400
+        cluster.ca.life = 86_400
         cluster.start(0, names: ["a.test"])
         cluster.run(.seconds(60))
         cluster.stuck = ["a.test"]

@@ -5,6 +5,9 @@ struct SimulatedCluster {
     struct Node {
         var machine: CertificateIssuanceStateMachine
         var isUp = true
+        /// Whether the process is paused, so that its events and timers wait.
+        var isHung: Bool = false
+        var canReachCA: Bool = true
         /// The node's start count.
         ///
         /// Work from before the last start is dropped.
@@ -59,9 +62,9 @@ struct SimulatedCluster {
     var emails: [String?] = []
     /// When each name was ordered.
     var attempts: [String: [Duration]] = [:]
-    /// Seconds for which certificates are valid; each lasts a little longer than the one before.
-    var life = 90 * 86_400
-    private var issued = 0
+    var ca: SimulatedCA = SimulatedCA()
+    /// The correct time in Unix seconds.
+    var time: Int { Self.beginning + Int(now.components.seconds) }
 
     init(count: Int, seed: UInt64, isShared: Bool = true) {
         state = seed &* 2 &+ 1
@@ -79,7 +82,7 @@ struct SimulatedCluster {
         return .milliseconds(range.lowerBound + Int(state >> 33) % (range.count))
     }
 
-    private func moment(_ node: Int) -> CertificateIssuanceStateMachine.EventTime {
+    func moment(_ node: Int) -> CertificateIssuanceStateMachine.EventTime {
         .init(monotonic: now, wallClockSeconds: Self.beginning + nodes[node].clockError + Int(now.components.seconds))
     }
 
@@ -95,6 +98,7 @@ struct SimulatedCluster {
         (nodes[node].life, nodes[node].side, nodes[node].clockError, nodes[node].disk) = (
             life, before.side, before.clockError, disk
         )
+        nodes[node].canReachCA = before.canReachCA
         deliver(node, .restored(disk))
         deliver(
             node,
@@ -104,7 +108,7 @@ struct SimulatedCluster {
                     names: names,
                     settingsHash: settings,
                     email: email,
-                    challenges: usesDNS ? [.dns] : [.http]
+                    challenges: usesDNS ? [.dns] : [.http, .tls]
                 )
             )
         )
@@ -120,6 +124,36 @@ struct SimulatedCluster {
         announceMembers(after: .seconds(3))
     }
 
+    /// Changes a node's names, and no other setting.
+    mutating func reload(_ node: Int, names: [String]) {
+        var desired = nodes[node].machine.desired
+        desired?.names = names
+        send(.event(.configured(desired)), to: node, after: .zero)
+    }
+
+    /// Pauses a node, which the others may or may not declare dead.
+    mutating func hang(_ node: Int, isDetected: Bool) {
+        nodes[node].isHung = true
+        let machine: CertificateIssuanceStateMachine = nodes[node].machine
+        for (job, changedAt) in machine.lastChangeTimeByJob
+        where machine.orderStates[job]?.owner == Self.name(node) || now - changedAt < .milliseconds(200) {
+            ca.allowRepeatedAttempt(for: job.name)
+        }
+        if isDetected { announceMembers(after: .seconds(3)) }
+    }
+
+    mutating func resume(_ node: Int) {
+        nodes[node].isHung = false
+        announceMembers(after: .seconds(3))
+        // Gossip repeats the last announcements.
+        for other in nodes.indices where canReach(other, node) {
+            for (sender, receiver) in [(other, node), (node, other)] {
+                guard let digest = nodes[sender].machine.announcedDigest else { continue }
+                send(.event(.announced(digest, by: Self.name(sender))), to: receiver, after: delay(1...1_000))
+            }
+        }
+    }
+
     /// Assigns each node to a network partition.
     mutating func partition(_ sides: [Int]) {
         for (node, side) in sides.enumerated() { nodes[node].side = side }
@@ -129,7 +163,7 @@ struct SimulatedCluster {
     /// Tells all nodes which members are alive.
     private mutating func announceMembers(after time: Duration) {
         for node in nodes.indices where nodes[node].isUp {
-            let others = nodes.indices.filter { $0 != node && nodes[$0].isUp && nodes[$0].side == nodes[node].side }
+            let others = nodes.indices.filter { canReach($0, node) }
             send(.event(.members(others.map(Self.name), own: Self.name(node))), to: node, after: time)
         }
     }
@@ -143,8 +177,9 @@ struct SimulatedCluster {
     mutating func run(_ time: Duration) {
         let end = now + time
         while true {
-            let next = queue.indices.min { (queue[$0].at, $0) < (queue[$1].at, $1) }
-            let alarm = nodes.indices.filter { nodes[$0].isUp && nodes[$0].wakeAt != nil }
+            let next = queue.indices.filter { !nodes[queue[$0].node].isHung }
+                .min { (queue[$0].at, $0) < (queue[$1].at, $1) }
+            let alarm = nodes.indices.filter { nodes[$0].isUp && !nodes[$0].isHung && nodes[$0].wakeAt != nil }
                 .min { nodes[$0].wakeAt ?? end < nodes[$1].wakeAt ?? end }
             let eventAt = next.map { queue[$0].at } ?? .seconds(1 << 40)
             let alarmAt = alarm.flatMap { nodes[$0].wakeAt } ?? .seconds(1 << 40)
@@ -216,8 +251,9 @@ struct SimulatedCluster {
                 send(.step(assignment, stage: 2), to: node, after: delay(20...2_000))
             case .publish(let published): nodes[node].published = published
             case .fetchRenewalInfo(let job, let certificate):
+                let info: ACMERenewalInfo = canReachCA(node) ? ca.poll(certificate, at: time) : ACMERenewalInfo(nil)
                 send(
-                    .event(.renewalInfoReceived(job, .init(), certificateID: certificate.identifier)),
+                    .event(.renewalInfoReceived(job, info, certificateID: certificate.identifier)),
                     to: node,
                     after: .seconds(1)
                 )
@@ -230,8 +266,10 @@ struct SimulatedCluster {
     }
 
     private func canReach(_ one: Int, _ other: Int) -> Bool {
-        one != other && nodes[one].isUp && nodes[one].side == nodes[other].side
+        one != other && nodes[one].isUp && !nodes[one].isHung && nodes[one].side == nodes[other].side
     }
+
+    private func canReachCA(_ node: Int) -> Bool { nodes[node].canReachCA && ca.fault != .down }
 
     /// Simulates one stage of an ACME order.
     ///
@@ -240,7 +278,11 @@ struct SimulatedCluster {
         let job = assignment.job
         switch stage {
         case 0:
-            deliver(node, .clock(Self.beginning + Int(now.components.seconds)))
+            guard canReachCA(node) else {
+                let failure = ACMEOrderStateMachine.Failure(text: "connection refused", isTemporary: true)
+                return send(.event(.ended(job, .failed(failure))), to: node, after: .seconds(7))
+            }
+            deliver(node, .clock(self.time))
             if job.isAccountJob, var account = assignment.account {
                 account.email = nodes[node].machine.desired?.email
                 emails.append(account.email)
@@ -249,12 +291,21 @@ struct SimulatedCluster {
             guard nodes[node].machine.isDue(job) else { return deliver(node, .ended(job, .dropped)) }
             if assignment.resumedOrderURL == nil { orders[job.name, default: 0] += 1 }
             attempts[job.name, default: []].append(now)
+            if case .rateLimited(let seconds)? = ca.fault {
+                let failure = ACMEOrderStateMachine.Failure(
+                    text: "429",
+                    isTemporary: true,
+                    retryAfter: .seconds(seconds)
+                )
+                return deliver(node, .ended(job, .failed(failure)))
+            }
             if job.isAccountJob {
                 let email = nodes[node].machine.desired?.email
                 let account = ClusterACMEAccount(key: "key", url: "https://ca.test/account/\(node)", email: email)
                 return deliver(node, .ended(job, .account(account)))
             }
             let order = assignment.resumedOrderURL ?? "order \(orders[job.name] ?? 0) for \(job.name)"
+            nodes[node].work[job]?.resumedOrderURL = order
             deliver(node, .progress(job, .init(key: "key", order: order)))
             var time = delay(20...2_000)
             for part in (propagation[job.name] ?? .zero).split(
@@ -267,7 +318,7 @@ struct SimulatedCluster {
         case 1:
             if usesDNS, !validating.isDisjoint(with: job.challengeDomains) { collisions.append(job.name) }
             validating.formUnion(job.challengeDomains)
-            let order = "order \(orders[job.name] ?? 0) for \(job.name)"
+            let order = nodes[node].work[job]?.resumedOrderURL
             deliver(
                 node,
                 .progress(job, .init(key: "key", order: order, keyAuthorizations: ["token \(job.name)": "answer"]))
@@ -278,14 +329,8 @@ struct SimulatedCluster {
                 return deliver(node, .ended(job, .failed(.init(text: "still at work", isTemporary: true))))
             }
             if broken.contains(job.name) { return deliver(node, .ended(job, .failed(.init(text: "no address")))) }
-            issued += 1
-            let notBefore = Self.beginning + Int(now.components.seconds)
-            let text = """
-                {"name":"\(job.name)","chain":"chain \(issued)","key":"key","notBefore":\(notBefore),\
-                "notAfter":\(notBefore + life + issued),"issuer":"ca","identifier":"a.\(issued)","account":"x"}
-                """
-            guard let certificate = CanonicalJSON.decode(IssuedCertificate.self, from: Array(text.utf8)) else { return }
-            deliver(node, .ended(job, .issued(certificate)))
+            let outcome = ca.finish(assignment, at: time)
+            deliver(node, .ended(job, outcome))
         }
     }
 }
