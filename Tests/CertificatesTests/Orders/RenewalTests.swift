@@ -51,6 +51,21 @@ import Testing
         #expect(cluster.nodes[0].machine.orderStates.allSatisfy { $0.key.isAccountJob || $0.value.owner == nil })
     }
 
+    @Test func members_that_were_paused_with_claims_order_once() {
+        var cluster = started(count: 2)
+        cluster.hang(1, isDetected: false)
+        for node in 0..<2 {
+            cluster.nodes[node].isHung = false
+            cluster.reload(node, names: ["b.test"])
+            while cluster.nodes[node].machine.claimTimeByJob.isEmpty { cluster.run(.seconds(1)) }
+            cluster.hang(node, isDetected: false)
+        }
+        cluster.run(.seconds(600))
+        for node in 0..<2 { cluster.resume(node) }
+        cluster.run(.seconds(60))
+        #expect(cluster.orders["b.test"] == 1)
+    }
+
     @Test func names_that_keep_timing_out_starve_no_other() {
         var cluster = started()
         let slow: [String] = (0..<24).map { "n\($0).test" }

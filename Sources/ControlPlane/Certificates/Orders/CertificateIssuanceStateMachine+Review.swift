@@ -221,6 +221,11 @@ extension CertificateIssuanceStateMachine {
     private mutating func startJobOnceClaimConfirmed(_ job: ACMEJob, claimedAt: Duration) {
         let isAlone = otherMembers.isEmpty
         let end = isAlone ? clusterJoinedAt + Self.startupDelay : claimedAt + Self.claimTimeout
+        if !isAlone, now > end + Self.claimTimeout {
+            // This node was paused, so another member may have taken over. Allow time to learn of that.
+            (claimTimeByJob[job], acknowledgingMembers[job]) = (now, nil)
+            return requestTimer(at: now + Self.claimTimeout)
+        }
         guard !isSharedWithCluster || !isAlone && isClaimAcknowledgedByAll(for: job) || now >= end else {
             return requestTimer(at: end)
         }
