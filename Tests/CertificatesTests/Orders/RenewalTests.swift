@@ -140,6 +140,16 @@ import Testing
         #expect(served(cluster) == ["a.1"] && cluster.nodes[0].machine.domainsWithFailedOrder == ["a.test"])
     }
 
+    @Test func a_resumed_order_whose_certificate_has_expired_is_replaced_at_once() {
+        var cluster = started { $0.ca.fault = .keyInChain }
+        cluster.kill(0)
+        cluster.run(.seconds(50 * day))
+        cluster.ca.fault = nil
+        cluster.start(0, names: ["a.test"])
+        cluster.run(.seconds(30))
+        #expect(served(cluster) == ["a.2"])
+    }
+
     // MARK: Backoffs
 
     @Test(arguments: [true, false]) func a_backoff_of_0_4_0_lasts_until_the_settings_change(restarts: Bool) {

@@ -69,6 +69,7 @@ extension CertificateIssuanceStateMachine {
         // Another member may have obtained the certificate while this node was paused or cut off.
         let isObsolete: Bool =
             certificateIDAtOrderStart.removeValue(forKey: job).map { $0 != certificateID(of: job) } ?? false
+        let isResumed: Bool = resumedJobs.remove(job) != nil
         switch outcome {
         case .account(let account):
             write(account, at: job.acmeDirectoryURL)
@@ -76,6 +77,8 @@ extension CertificateIssuanceStateMachine {
         case .issued(let certificate) where isObsolete && certificate.notAfter <= certificates[job]?.notAfter ?? 0:
             abandonOrder(of: job)
         case .issued(let certificate) where certificate.notAfter <= wallClockSeconds:
+            // An order from long ago is no reason to back off.
+            if isResumed { return abandonOrder(of: job) }
             recordFailure(.init(text: "ACME server returned an expired certificate"), of: job, settingsHash: settings)
         case .issued(var certificate):
             let isForced: Bool = orderStates[job]?.isRenewalRequested == true

@@ -232,6 +232,7 @@ extension CertificateIssuanceStateMachine {
         claimTimeByJob[job] = nil
         settingsHashByRunningJob[job] = desired?.settingsHash ?? ""
         certificateIDAtOrderStart[job] = certificateID(of: job)
+        if orderStates[job]?.order != nil { resumedJobs.insert(job) }
         let (orderState, account, before) = (
             orderStates[job] ?? ACMEOrderState(), accountsByDirectoryURL[job.acmeDirectoryURL], certificates[job]
         )

@@ -204,6 +204,8 @@ struct CertificateIssuanceStateMachine: Sendable {
     var settingsHashByRunningJob: [ACMEJob: String] = [:]
     /// The identifier of the certificate that each running job set out to replace.
     var certificateIDAtOrderStart: [ACMEJob: String] = [:]
+    /// The running jobs that began with an earlier attempt's order.
+    var resumedJobs: Set<ACMEJob> = []
     /// The certificate that last replaced its own expired successor, by record key.
     var reinstatedCertificateIDs: [String: String] = [:]
     /// When each job started replicating its challenge responses.
