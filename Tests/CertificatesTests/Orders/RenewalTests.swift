@@ -132,9 +132,9 @@ import Testing
         #expect(served(cluster) == ["a.1"] || daysAhead > 0 && served(cluster) == ["a.2"])
     }
 
-    @Test func an_expired_certificate_from_the_ca_is_a_failure() {
+    @Test(arguments: [50, -1]) func an_expired_or_postdated_certificate_is_a_failure(ageInDays: Int) {
         var cluster = started()
-        cluster.ca.backdating = 50 * day
+        cluster.ca.backdating = ageInDays * day
         cluster.deliver(0, .renewalRequested("a.test"))
         cluster.run(.seconds(30))
         #expect(served(cluster) == ["a.1"] && cluster.nodes[0].machine.domainsWithFailedOrder == ["a.test"])

@@ -80,6 +80,11 @@ extension CertificateIssuanceStateMachine {
             // An order from long ago is no reason to back off.
             if isResumed { return abandonOrder(of: job) }
             recordFailure(.init(text: "ACME server returned an expired certificate"), of: job, settingsHash: settings)
+        case .issued(let certificate)
+        where !certificate.hasBegun(at: wallClockSeconds)
+            && certificateInUse(for: job)?.isValid(at: wallClockSeconds) == true:
+            let text: String = "ACME server returned a certificate that is not valid yet"
+            recordFailure(.init(text: text, isIssued: true), of: job, settingsHash: settings)
         case .issued(var certificate):
             let isForced: Bool = orderStates[job]?.isRenewalRequested == true
             certificate.recordArrival(at: wallClockSeconds, replacing: certificates[job], isForced: isForced)
