@@ -150,7 +150,7 @@ private struct RenewalScenario {
                 let expiry: Int = certificate?.notAfter ?? 0
                 let previous: Int = expiries[index].updateValue(expiry, forKey: name) ?? 0
                 try #require(expiry > time || time < deadlines[name] ?? 0, "\(name) has no valid certificate")
-                try #require(expiry > previous - Self.day, "\(name) went back to an old certificate")
+                try #require(expiry > previous - 3 * Self.day, "\(name) went back to an old certificate")
                 try #require(certificate?.chain != "invalid")
             }
         }

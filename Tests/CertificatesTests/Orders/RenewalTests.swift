@@ -132,6 +132,14 @@ import Testing
         #expect(served(cluster) == ["a.1"] || daysAhead > 0 && served(cluster) == ["a.2"])
     }
 
+    @Test func a_backdated_and_shorter_successor_is_not_undone() {
+        var cluster = started(count: 2)
+        (cluster.ca.life, cluster.ca.backdating) = (day, 3_600)
+        cluster.deliver(0, .renewalRequested("a.test"))
+        cluster.run(.seconds(60))
+        #expect(served(cluster) == ["a.2"])
+    }
+
     @Test(arguments: [50, -1]) func an_expired_or_postdated_certificate_is_a_failure(ageInDays: Int) {
         var cluster = started()
         cluster.ca.backdating = ageInDays * day

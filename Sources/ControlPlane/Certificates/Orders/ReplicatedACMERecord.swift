@@ -223,9 +223,12 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
 
     func isValid(at time: Int) -> Bool { hasBegun(at: time) && time < notAfter }
 
-    /// Whether this certificate both begins and ends later than `other`.
-    func isNewer(than other: IssuedCertificate) -> Bool { notBefore > other.notBefore && notAfter > other.notAfter }
-
+    /// Whether this certificate was issued after `other`, and also expires later.
+    func isNewer(than other: IssuedCertificate) -> Bool {
+        // CAs backdate certificates, but an arrival that is days late comes from a resumed order.
+        let issuance: Int = min(other.obtainedAt ?? other.notBefore, other.notBefore + 2 * 86_400)
+        return notBefore > issuance && notAfter > other.notAfter
+    }
 }
 
 /// The replicated state of a certificate's current or most recent ACME order.
