@@ -83,6 +83,13 @@ import Testing
         #expect(server.challengeResponses == [])
     }
 
+    @Test(arguments: [2, 3]) mutating func the_last_retry_after_server_errors_omits_replaces(errors: Int) {
+        server.oneShotResponses = Array(repeating: ("new-order", .init(status: 500)), count: errors)
+        var machine = machine(replaces: "a.b")
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(server.orders.map(\.replaces) == [errors == 2 ? "a.b" : nil])
+    }
+
     @Test mutating func an_account_alone_places_no_order() {
         var machine = ACMEOrderStateMachine(
             directory: MockACMEServer.directory,

@@ -236,6 +236,10 @@ extension ACMEOrderStateMachine {
             return choosePreferredChain([], alternateURLs: Array(urls.dropFirst()))
         }
         if let step = recover(from: problem, in: response) { return step }
+        if stage == .order, response.status >= 500, consecutiveFailureCount >= Self.maxConsecutiveFailures - 2 {
+            // The server may be failing on `replaces`, so the last request goes without it.
+            orderRequest?.replacedCertificateID = nil
+        }
         if case .failureReasons(let urls, let text) = stage, pendingRequestKind == .signed {
             return failWithAuthorizationError(nil, remainingURLs: Array(urls.dropFirst()), fallbackMessage: text)
         }
