@@ -96,6 +96,31 @@ struct PoolHealthTests {
         }
     }
 
+    @Test("a hanging request leaves a backend that is down once its other responses have stopped")
+    func downWhileResponding() async throws {
+        let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())
+        defer { latch.open() }
+        let near = try Backend { connection in
+            while let request = try connection.request() {
+                if request.target == "/hang" { try latch.wait() }
+                let status = request.target == "/health" ? health.now : 200
+                try connection.send(status == 200 ? RawResponse.ok("near") : RawResponse.status("\(status) No"))
+            }
+        }
+        let far = try backend(other)
+        try await serveZones(near: near, far: far) { node in
+            try await node.reload(
+                yaml(zoned(near, far), pool: Self.zonedPool.replacing("50ms", with: "500ms"), node: ", zone: a")
+            )
+            let client = try node.client()
+            try client.send(Request.get("/hang"))
+            while !near.requests.contains(where: { $0.target == "/hang" }) { await Task.yield() }
+            health.update { $0 = 503 }
+            while try node.get().text == "near" {}
+            #expect(try client.response().text == "ok")
+        }
+    }
+
     @Test("a hanging request that started before a reload is also retried")
     func downAfterReload() async throws {
         let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())

@@ -39,7 +39,7 @@ struct StrictPoolTests {
         supervisor.start()
         defer { supervisor.stop() }
         for backend in 0...1 { check(backend, passes: false, in: supervisor) }
-        #expect(supervisor.snapshot.shouldFailOver(fromBackend: 0) == isStrict)
+        #expect(supervisor.snapshot.failover(fromBackend: 0) == (isStrict ? .all : .none))
         #expect(supervisor.snapshot.shouldEndUDPSession(onBackend: 0, isBackendSilent: false) == isStrict)
     }
 

@@ -14,6 +14,8 @@ package struct BackendObservation: Sendable {
     package private(set) var lastFailure: BackendFailure?
     /// The round-trip time of a new connection in microseconds, in pools with zones.
     package var roundTrip: Int?
+    /// When the latest response head other than a server error arrived, or 0 if none did.
+    package var respondedAt: UInt64 = 0
 
     package init() {}
 

@@ -11,6 +11,14 @@ package final class PoolSnapshot: Sendable {
         case all
     }
 
+    /// The exchanges that must leave a backend.
+    package enum Failover: Sendable, Comparable {
+        case none
+        /// The backend is down but still responds, so it keeps its pending requests.
+        case tunnels
+        case all
+    }
+
     /// The backend list that all indices in the snapshot refer to.
     package let backendList: PoolBackendList
     /// The load balancing table.
@@ -31,6 +39,8 @@ package final class PoolSnapshot: Sendable {
     package let shouldCloseTCPStreamsByBackend: [Bool]
     /// The backends that keep their sticky sessions while their first health check is pending.
     package let uncheckedStickyBackends: Set<Int>
+    /// The backends that are down but have responded recently.
+    let respondingBackends: Set<Int>
     /// Whether the queue is adaptive and overloaded.
     package let servesNewestFirst: Bool
     /// Whether the pool routes by zone, so that event loops measure round-trip times.
@@ -53,6 +63,7 @@ package final class PoolSnapshot: Sendable {
         isDrainingByBackend: [Bool],
         shouldCloseTCPStreamsByBackend: [Bool],
         uncheckedStickyBackends: Set<Int> = [],
+        respondingBackends: Set<Int> = [],
         servesNewestFirst: Bool = false,
         hasZones: Bool = false,
         alwaysLeavesDownBackends: Bool = false,
@@ -69,6 +80,7 @@ package final class PoolSnapshot: Sendable {
         self.isDrainingByBackend = isDrainingByBackend
         self.shouldCloseTCPStreamsByBackend = shouldCloseTCPStreamsByBackend
         self.uncheckedStickyBackends = uncheckedStickyBackends
+        self.respondingBackends = respondingBackends
         self.servesNewestFirst = servesNewestFirst
         self.hasZones = hasZones
         self.alwaysLeavesDownBackends = alwaysLeavesDownBackends
@@ -88,10 +100,12 @@ package final class PoolSnapshot: Sendable {
         self.isUsableByBackend.isEmpty || zip(self.isUsableByBackend, self.isDrainingByBackend).contains { !$0 && !$1 }
     }
 
-    /// Whether in-flight requests should abandon a backend because it is down.
-    package func shouldFailOver(fromBackend index: Int) -> Bool {
-        self.isDownByBackend[index] && !self.isUsableByBackend[index]
-            && (self.alwaysLeavesDownBackends || self.isUsableByBackend.contains(true))
+    /// Returns the exchanges that must leave a backend because it is down.
+    package func failover(fromBackend index: Int) -> Failover {
+        guard self.isDownByBackend[index], !self.isUsableByBackend[index],
+            self.alwaysLeavesDownBackends || self.isUsableByBackend.contains(true)
+        else { return .none }
+        return self.respondingBackends.contains(index) ? .tunnels : .all
     }
 
     /// Whether a UDP session must leave a backend that accepts no new traffic while others do.

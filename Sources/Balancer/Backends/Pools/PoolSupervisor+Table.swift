@@ -25,6 +25,7 @@ extension PoolSupervisor {
             )
             self.backends[index].drainDeadlineMilliseconds = self.backends[index].sessionDrainDeadline(of: pool)
         }
+        self.updateSilence(now: now)
         self.rankZones()
         let tiers: BackupTiers = self.backupTiers(now: now)
         var active: [BackendSelectionTable.Backend] = tiers.activeBackends

@@ -46,6 +46,7 @@ extension PoolSupervisor {
         self.closeStreamsPastDrainDeadline(now: now)
         if self.fireHealthStateTimers(now: now) { isChanged = true }
         if self.endQueueOverload(now: now) { isChanged = true }
+        if self.updateSilence(now: now) { self.scheduleSnapshotUpdate(isUrgent: false) }
         let isRamping = self.slowStart != nil && self.backends.contains { $0.slowStartBeganAt != nil }
         if isChanged || isRamping || self.hasDrainDeadlinePassed {
             self.publishSnapshot()

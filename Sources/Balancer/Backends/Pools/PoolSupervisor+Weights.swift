@@ -21,6 +21,7 @@ extension PoolSupervisor {
 
     func record(_ observation: BackendObservation, ofBackend index: Int) {
         self.queueOverload.addServed(observation.served)
+        self.backends[index].respondedAt = max(self.backends[index].respondedAt, observation.respondedAt)
         if observation.served > 0 {
             self.backends[index].recentFailures = nil
             self.backends[index].ejection?.deferredAt = nil

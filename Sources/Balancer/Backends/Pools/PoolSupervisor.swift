@@ -228,6 +228,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             isDrainingByBackend: flagsByBackend { $0.state == .draining },
             shouldCloseTCPStreamsByBackend: flagsByBackend(\.shouldCloseTCPStreams),
             uncheckedStickyBackends: self.uncheckedStickyBackends,
+            respondingBackends: self.respondingBackends,
             servesNewestFirst: self.queueOverload.endsAt != nil
                 && self.sharedPool.configuration.queue.order == .adaptive,
             hasZones: self.zoneMap != nil,

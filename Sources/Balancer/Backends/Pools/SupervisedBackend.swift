@@ -33,6 +33,8 @@ package struct SupervisedBackend: Sendable {
     @Boxed var recentFailures: (count: Int, last: BackendFailure)?
     /// The latest failure on this node, which later successes do not clear.
     @Boxed package var lastFailure: BackendFailure?
+    /// When this node last got a response other than a server error, in monotonic nanoseconds, or 0 if it never did.
+    var respondedAt: UInt64 = 0
 
     // MARK: As of the current snapshot
 
@@ -54,6 +56,8 @@ package struct SupervisedBackend: Sendable {
     @Boxed var selfDrainStartMilliseconds: UInt64?
     /// Whether the backend's TCP streams must be closed.
     var shouldCloseTCPStreams = false
+    /// When a backend that is down but still responds will count as silent; nil for all other backends.
+    @Boxed var silentAt: Duration?
     /// When the backend's slow start began, which is when it came up; nil without slow start.
     @Boxed var slowStartBeganAt: Duration?
 
@@ -246,7 +250,8 @@ extension SupervisedBackend {
     /// The time of the backend's next timer-driven change, if any.
     func nextTimerDeadline(_ slowStart: SlowStartRamp?, now: Duration) -> Duration? {
         let step = slowStart?.nextWeightUpdateAt(upSince: self.slowStartBeganAt, now: now)
-        return .earlier(self.ejection?.ejectedUntil, .earlier(self.healthState?.nextEvaluationAt, step))
+        let health: Duration? = .earlier(self.healthState?.nextEvaluationAt, self.silentAt)
+        return .earlier(self.ejection?.ejectedUntil, .earlier(health, step))
     }
 
     /// Returns the backend's entry for the load balancing table.

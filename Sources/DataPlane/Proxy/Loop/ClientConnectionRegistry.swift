@@ -107,13 +107,15 @@ final class ClientConnectionRegistry {
         for connection in Array(self.multiplexedConnections.values) { body(connection) }
     }
 
-    /// Fails over the exchanges still awaiting a response from a backend that is down, and closes its tunnels.
+    /// Closes the tunnels of a backend that is down, and fails over its pending requests once it is silent.
     func failOverExchanges(from backend: PerLoopBackendState, now: UInt64) {
         // Identify the backend by its ``SharedBackendState``, since a tunnel opened before a reload holds a different
         // ``PerLoopBackendState`` for it.
         let down = backend.shared
         for connection in self.connections(where: { $0.exchange?.isInFlight(at: down) == true }) {
-            guard let exchange = connection.exchange, exchange.isInFlight(at: down) else { continue }
+            guard let exchange = connection.exchange, exchange.isInFlight(at: down),
+                backend.failover == .all || exchange.stateMachine.isTunnel
+            else { continue }
             exchange.perform(BackendFailover.backendWentDown(exchange, now: now), now: now)
         }
     }

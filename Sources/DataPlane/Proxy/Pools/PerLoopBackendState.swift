@@ -36,8 +36,8 @@ final class PerLoopBackendState: @unchecked Sendable {
     var http2MaxConcurrentStreams: Int?
     /// A counter that is incremented to prevent the reuse of all connections opened to this backend so far.
     private(set) var connectionGeneration: UInt32 = 0
-    /// Whether exchanges have already been moved off this backend since it went down.
-    var didFailOverRequests = false
+    /// The exchanges that have already been moved off this backend since it went down.
+    var failover: PoolSnapshot.Failover = .none
     /// Whether the TCP streams to this backend have already been closed since it went down or finished draining.
     var didCloseTCPStreams = false
     /// The sticky sessions that have used the backend since it stopped accepting new sessions; nil before the first.

@@ -21,6 +21,7 @@ extension PerLoopPoolState {
         if status >= 500 {
             self.recordFailure(.status(status), backend: backend, of: exchange)
         } else {
+            self.observe(backend) { $0.respondedAt = now }
             backend.failureStreak.recordSuccess()
         }
     }

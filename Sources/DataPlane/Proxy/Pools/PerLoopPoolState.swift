@@ -98,8 +98,8 @@ final class PerLoopPoolState: @unchecked Sendable {
             loopBackends.shareCounters(of: current.perLoopBackendList ?? current.makePerLoopBackendList())
         }
         for (index, backend) in loopBackends.backends.enumerated() {
-            (backend.didFailOverRequests, backend.didCloseTCPStreams) = (
-                self.snapshot.shouldFailOver(fromBackend: index), self.snapshot.shouldCloseTCPStreamsByBackend[index]
+            (backend.failover, backend.didCloseTCPStreams) = (
+                self.snapshot.failover(fromBackend: index), self.snapshot.shouldCloseTCPStreamsByBackend[index]
             )
         }
         self.perLoopBackendList = loopBackends
@@ -169,9 +169,9 @@ final class PerLoopPoolState: @unchecked Sendable {
     /// Fails over exchanges from newly down backends, since a hung backend would hold them until they time out.
     func failOverFromDownBackends() {
         for (index, backend) in self.backendsIfCreated.enumerated() {
-            let isLeft = self.snapshot.shouldFailOver(fromBackend: index)
-            let isNew = isLeft && !backend.didFailOverRequests
-            backend.didFailOverRequests = isLeft
+            let failover: PoolSnapshot.Failover = self.snapshot.failover(fromBackend: index)
+            let isNew: Bool = failover > backend.failover
+            backend.failover = failover
             if isNew { self.worker.clients.failOverExchanges(from: backend, now: self.worker.now) }
         }
     }
