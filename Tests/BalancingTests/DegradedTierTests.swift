@@ -34,6 +34,13 @@ import Testing
         #expect(299...301 ~= pool.counts(picks: 900)[1])
     }
 
+    @Test func round_robin_skips_an_unproven_backend_with_a_queue() {
+        let pool = TestPool(.roundRobin, weights: [1, 1])
+        pool.update { $0[0].rating.grade = .unproven }
+        for _ in 0..<5 { pool.backends[0].load.incrementInFlight() }
+        #expect(pool.counts(picks: 10) == [0, 10])
+    }
+
     @Test(arguments: hashAlgorithms) func hash_keys_stay(algorithm: BalancingAlgorithm) {
         #expect(
             pool(algorithm, .failing).mapping(keys: 200) == TestPool(algorithm, weights: [1, 1]).mapping(keys: 200)

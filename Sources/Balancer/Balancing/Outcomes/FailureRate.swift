@@ -9,6 +9,9 @@ struct FailureRate: Sendable {
     var successes: Double { count - failures }
     var value: Double { count > 0 ? min(1, max(0, failures / count)) : 0 }
 
+    /// The rate at which a failure is twice as likely, relative to a success.
+    var withDoubleOdds: FailureRate { FailureRate(failures: 2 * failures, count: count + failures) }
+
     static func + (one: FailureRate, other: FailureRate) -> FailureRate {
         FailureRate(failures: one.failures + other.failures, count: one.count + other.count)
     }

@@ -96,8 +96,8 @@ extension BackendSelectionTable {
     /// Returns the position of the tier that should take a request instead, or `position` itself.
     private func lessLoadedTier(than position: Int, random: inout FastRandomGenerator) -> Int {
         if tiers[position].id.grade != .healthy {
-            // A fixed share must not override a load-based algorithm, or keep a degraded backend overloaded.
-            guard algorithm.comparesLoad || tiers[position].id.grade == .degraded,
+            // A fixed share must not override a load-based algorithm, or keep a working backend overloaded.
+            guard algorithm.comparesLoad || tiers[position].id.grade != .failing,
                 let healthy = tiers.firstIndex(where: { $0.id.grade == .healthy })
             else {
                 return position
