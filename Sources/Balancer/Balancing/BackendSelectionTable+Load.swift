@@ -9,7 +9,7 @@ extension BackendSelectionTable {
     func acquire(from tier: borrowing BackendTier, random: inout FastRandomGenerator, tried: TriedBackendIndices)
         -> Int?
     {
-        switch algorithm {
+        switch tier.algorithm {
         case .roundRobin: return acquireRoundRobin(from: tier, random: &random, tried: tried)
         case .random: return acquireBestOfTwo(from: tier, random: &random, tried: tried)
         case .ipHash, .consistentHash, .maglev: preconditionFailure("hash algorithms do not pick by tier")

@@ -124,6 +124,7 @@ package final class BackendSelectionTable: Sendable {
     ///   - targetTrafficShares: The targets of the ``PoolLoadCoordinator`` for these backends, or nil without a cluster.
     ///   - hashLoadBound: The bound on each backend's load under a hash algorithm, or nil for none.
     ///   - spills: Where the excess of overloaded tiers may go.
+    ///   - hasUnevenQueues: Whether round robin must prefer the less loaded backends of a tier.
     ///   - spares: All backends, with only the standby backups usable (``BackupTiers/standbyBackends``).
     package init(
         algorithm: BalancingAlgorithm,
@@ -133,6 +134,7 @@ package final class BackendSelectionTable: Sendable {
         targetTrafficShares: TargetTrafficShares? = nil,
         hashLoadBound: ConsistentHashLoadBound? = nil,
         spills: [TierSpill] = [],
+        hasUnevenQueues: Bool = false,
         spares: [Backend]? = nil
     ) {
         precondition(backends.allSatisfy { 0...Self.maxWeight ~= $0.weight }, "weight must be 0 to 256")
@@ -154,7 +156,9 @@ package final class BackendSelectionTable: Sendable {
         stickyOnlyInFlightLimits =
             servesStickySessions
             ? backends.map { $0.servesStickySessions ? Int32(clamping: $0.maxConnections ?? .max) : 0 } : []
-        tiers = Self.makeTiers(algorithm, backends, slots: slots, spills: spills, previous: previous?.tiers ?? [])
+        // The better of two random backends follows the weights too, and gives no backend over twice its share.
+        let inTiers: BalancingAlgorithm = algorithm == .roundRobin && hasUnevenQueues ? .random : algorithm
+        tiers = Self.makeTiers(inTiers, backends, slots: slots, spills: spills, previous: previous?.tiers ?? [])
         firstTier = tiers[0]
         isTiered = tiers.count > 1 || tiers[0].id.grade != .healthy
         usableBackendCount = backends.count(where: \.acceptsWork)

@@ -50,7 +50,9 @@ package struct BackendObservation: Sendable {
         case .status, .grpcStatus, .invalid: if !isAimed { self.outcomes.errors += 1 }
         // Such a request is retried, and a reduced weight would outlast the restart that caused it.
         case .connection(.connectionRefused): break
-        case .connection, .timeout: self.recordLoss(waited: waited, isAimed: isAimed)
+        case .connection, .timeout:
+            if let waited, !isAimed { self.outcomes.patience.record(nanoseconds: waited) }
+            self.recordLoss(waited: waited, isAimed: isAimed)
         }
     }
 
@@ -58,6 +60,7 @@ package struct BackendObservation: Sendable {
     ///
     /// This extends no failure streak, since clients also give up on healthy backends, such as during long polls.
     package mutating func recordAbandonment(queued: UInt64, waited: UInt64, isAimed: Bool) {
+        if !isAimed { self.outcomes.patience.record(nanoseconds: queued + waited) }
         if waited >= queued {
             self.recordLoss(waited: waited, isAimed: isAimed)
         } else {

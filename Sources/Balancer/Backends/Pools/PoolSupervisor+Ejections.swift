@@ -19,6 +19,9 @@ extension PoolSupervisor {
             load.inFlight +=
                 self.selectionTable.inFlightCount(ofBackend: index) + self.remoteInFlightCount(ofBackend: index)
         }
+        // One node's count at one moment can be low in a busy pool.
+        let usual: Double = (self.weigher?.usualConcurrency ?? 0) * Double(max(1, self.members.count))
+        load.inFlight = max(load.inFlight, Int(usual.rounded(.up)))
         var ejection = self.backends[backend].ejection ?? PassiveEjection()
         let outcome: PassiveEjection.Outcome? = rule.eject(
             &ejection,

@@ -38,6 +38,7 @@ extension PoolSupervisor {
             targetTrafficShares: self.loadCoordinator?.targetTrafficShares,
             hashLoadBound: self.sharedPool.hashLoadBound,
             spills: self.weigher?.spills ?? [],
+            hasUnevenQueues: self.weigher?.hasUnevenQueues == true,
             spares: self.policy.retriesOnStandby ? tiers.standbyBackends : nil
         )
         let states = self.backends.map(\.state)

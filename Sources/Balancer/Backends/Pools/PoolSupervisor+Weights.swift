@@ -80,6 +80,7 @@ extension PoolSupervisor {
         }
         conditions.isNearLimits =
             2 * inFlight >= min(limit, Double(self.sharedPool.configuration.maxConnections ?? .max))
+        conditions.queued = self.sharedPool.queuedRequestCount
         conditions.isQueueing = 2 * inFlight >= limit && self.sharedPool.queuedRequestCount > 0
         return conditions
     }

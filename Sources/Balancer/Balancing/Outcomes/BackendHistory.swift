@@ -22,6 +22,8 @@ struct BackendHistory: Sendable {
     var baseline: PoolWeigher.Baseline?
     var rating: BackendRating = BackendRating()
     var trafficReason: FailureEvidence.TrafficReason = .probing
+    /// Whether the healthy backends need this demoted one, and it serves enough requests to even out the load.
+    var takesExcess: Bool = false
     /// Whether traffic had been moved for some time when the backend was last healthy.
     var hasTakenMovedTraffic: Bool = false
     /// The mean number of requests that await a response head, on all nodes.
@@ -31,7 +33,8 @@ struct BackendHistory: Sendable {
     /// How long the `losses` waited that were timeouts or departing clients.
     private var waits: ResponseTimes = ResponseTimes()
     private var settledInFlight: Double = 0
-    private var (secondsUnused, secondsDemoted): (Double, Double) = (0, 0)
+    private var secondsUnused: Double = 0
+    private(set) var secondsDemoted: Double = 0
 
     var failureFactor: Double { max(BackendRating.minFactor, errors.factor * losses.factor) }
     var relativeSuccess: Double { (errors.relativeSuccess ?? 1) * (losses.relativeSuccess ?? 1) }
@@ -102,7 +105,7 @@ struct BackendHistory: Sendable {
 
         var allTimes: ResponseTimes = pending.times
         allTimes.add(pending.unweightedTimes)
-        strain.add(allTimes, local, areUsual: areUsual && failureFactor == 1, after: seconds)
+        strain.add(allTimes, local, inFlight: inFlight, areUsual: areUsual && failureFactor == 1, after: seconds)
     }
 
     mutating func forgetFailures() {

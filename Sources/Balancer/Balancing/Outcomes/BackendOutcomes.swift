@@ -21,6 +21,8 @@ package struct BackendOutcomes: Sendable, Equatable {
     package var times: ResponseTimes = ResponseTimes()
     /// How long requests waited without getting a response.
     package var waits: ResponseTimes = ResponseTimes()
+    /// How long requests lasted until they timed out at the backend, or until their clients left.
+    package var patience: ResponseTimes = ResponseTimes()
     /// Response times that can reveal overload but must not change weights, as in sticky sessions and TCP.
     package var unweightedTimes: ResponseTimes = ResponseTimes()
 
@@ -41,6 +43,7 @@ package struct BackendOutcomes: Sendable, Equatable {
         overtaken += other.overtaken
         times.add(other.times)
         waits.add(other.waits)
+        patience.add(other.patience)
         unweightedTimes.add(other.unweightedTimes)
     }
 }

@@ -26,10 +26,27 @@ struct BackendStrain: Sendable {
     private(set) var losses: Trend = Trend()
     /// The requests that got a server error or 429.
     private(set) var statuses: Trend = Trend()
+    private(set) var backlog: Backlog = Backlog()
+    /// How long the latest lost requests, and the latest served ones, had waited.
+    private var (lostAfter, servedAfter): (ResponseTimes, ResponseTimes) = (ResponseTimes(), ResponseTimes())
     private var secondsMeasured: Double = 0
 
+    /// The microseconds after which the latest requests were lost, unless most clients have waited longer than that.
+    var deadline: Double? {
+        lostAfter.count > 0.5 && lostAfter.mean > servedAfter.mean ? Math.exp(lostAfter.mean) : nil
+    }
+
+    /// The microseconds for which the latest served clients have waited.
+    var servedTime: Double { Math.exp(servedAfter.mean) }
+
     /// Adds new outcomes, which also update the baseline if they are usual or there is none yet.
-    mutating func add(_ times: ResponseTimes, _ local: BackendOutcomes, areUsual: Bool, after seconds: Double) {
+    mutating func add(
+        _ times: ResponseTimes,
+        _ local: BackendOutcomes,
+        inFlight: Int,
+        areUsual: Bool,
+        after seconds: Double
+    ) {
         if usualTimes.count > 0 { secondsMeasured += seconds }
         if usualTimes.count > 0, times.count > 0 {
             slowdown.add(
@@ -40,10 +57,16 @@ struct BackendStrain: Sendable {
         let lost: FailureRate = FailureRate(failures: Double(local.losses + local.queueLosses), count: count)
         let rejected: FailureRate = FailureRate(failures: Double(local.errors + local.throttled), count: count)
         (losses.latest, statuses.latest) = (losses.latest + lost, statuses.latest + rejected)
+        lostAfter.add(local.patience)
+        servedAfter.add(local.times)
+        // Requests of sticky sessions are counted only by their times.
+        let ended: Double = max(Double(local.count), local.times.count + local.unweightedTimes.count)
+        backlog.record(inFlight: inFlight, ended: ended, after: seconds)
         guard areUsual || !hasBaseline else { return }
         let kept: Double = Math.exp(-seconds / Self.memory)
         if usualTimes.count * kept > 2 * Self.minSamples { usualTimes.decay(by: kept) }
         usualTimes.add(times)
+        backlog.updateBaseline(ended: ended, after: seconds, keeping: kept)
         (losses.usual, statuses.usual) = (losses.usual * kept + lost, statuses.usual * kept + rejected)
         // A backend that responds with 503 has no capacity to spare, even if it has long done so.
         statuses.usual.failures -= Double(local.unavailable)
@@ -53,11 +76,16 @@ struct BackendStrain: Sendable {
     mutating func add(_ other: BackendStrain) {
         slowdown.add(other.slowdown)
         usualTimes.add(other.usualTimes)
+        backlog.add(other.backlog)
+        lostAfter.add(other.lostAfter)
+        servedAfter.add(other.servedAfter)
         (losses, statuses) = (losses + other.losses, statuses + other.statuses)
     }
 
     mutating func decay(times: Double, failures: Double) {
         slowdown.decay(by: times)
+        lostAfter.decay(by: failures)
+        servedAfter.decay(by: times)
         (losses.latest, statuses.latest) = (losses.latest * failures, statuses.latest * failures)
     }
 

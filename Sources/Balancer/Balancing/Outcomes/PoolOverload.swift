@@ -8,6 +8,8 @@ struct PoolOverload: Sendable {
     static let ratio: Double = 1.5
     /// The microseconds of waiting that are as bad as a failed request, and those that never matter.
     private static let (failurePrice, harmlessDelay): (Double, Double) = (1_000_000, 30_000)
+    /// The seconds after which a fault has its full price; a brief one is not worth a queue that outlasts it.
+    private static let priceRamp: Double = 10
     /// The fraction of a deadline from which the slower requests are about to miss it, since times lag behind a queue.
     private static let deadlineFraction: Double = 0.25
     /// The relief for each further multiple of the tolerated time, and for an increase of the failure rate by 1.
@@ -20,7 +22,15 @@ struct PoolOverload: Sendable {
     private static let (maxTimes, maxOutcomes): (Double, Double) = (12, 40)
     /// The seconds of full relief after which the slowness must have another cause, and becomes the baseline.
     private static let maxFullRelief: Double = 30
+    /// The fraction by which `timeLimit` grows per second without new losses.
+    private static let limitGrowth: Double = 0.02
 
+    /// Whether a new request would probably be lost at the healthy backends, and delay the requests behind it.
+    private(set) var isLate: Bool = false
+    /// Whether the healthy backends still get most of their usual requests.
+    private(set) var hasUsualTraffic: Bool = true
+    /// Half the microseconds after which the healthy backends lose requests, or infinity if they lose none.
+    private var timeLimit: Double = .infinity
     /// The usual response time in microseconds, and the logarithm of the recent peak's ratio to it.
     private var (usualTime, peakSlowdown): (Double, Double) = (0, 0)
     private var (byLosses, byStatuses): (Double, Double) = (0, 0)
@@ -31,7 +41,7 @@ struct PoolOverload: Sendable {
     /// The relief of a backend that fails no requests.
     var strain: Double { relief(atFailureRate: 0).factor }
 
-    /// Whether the healthy backends lose so many requests that a backend may get more than its share.
+    /// Whether the healthy backends lose so many requests that the pool's algorithm alone decides.
     var isSevere: Bool { byLosses >= Self.severe }
 
     /// Whether the latest outcomes belong in the baseline even while traffic is moved.
@@ -41,9 +51,15 @@ struct PoolOverload: Sendable {
     ///
     /// `deadline` is the microseconds after which requests are lost. Relief must come well before that, because the
     /// retries of lost requests can sustain an overload.
-    func relief(atFailureRate rate: Double, deadline: Double = .infinity, countsDelay: Bool = true) -> TrafficClaim {
+    func relief(
+        atFailureRate rate: Double,
+        deadline: Double = .infinity,
+        faultSeconds: Double = .infinity,
+        countsDelay: Bool = true
+    ) -> TrafficClaim {
         let busyTime: Double = Self.ratio * usualTime
-        let price: Double = min(rate * Self.failurePrice, Self.deadlineFraction * deadline - busyTime)
+        let cost: Double = rate * Self.failurePrice * min(1, faultSeconds / Self.priceRamp)
+        let price: Double = min(cost, min(Self.deadlineFraction * deadline, timeLimit) - busyTime)
         let tolerated: Double = busyTime + max(Self.harmlessDelay, price)
         let byTimes: Double = Self.reliefPerRatio * (usualTime * Math.exp(peakSlowdown) / tolerated - 1)
         return max(
@@ -62,7 +78,12 @@ struct PoolOverload: Sendable {
         )
     }
 
-    mutating func update(healthy: some Sequence<BackendStrain>, isTrafficMoved: Bool, after seconds: Double) {
+    mutating func update(
+        healthy: some Sequence<BackendStrain>,
+        queued: Int,
+        isTrafficMoved: Bool,
+        after seconds: Double
+    ) {
         var total: BackendStrain = BackendStrain()
         for strain in healthy { total.add(strain) }
         (slowdown, outcomeCount) = (total.slowdown, total.losses.latest.count)
@@ -77,8 +98,25 @@ struct PoolOverload: Sendable {
         peakSlowdown = max(
             0,
             peakSlowdown - Self.slowdownReleaseRate * seconds,
-            isTrafficMoved ? slowdown.mean - error : 0
+            isTrafficMoved ? max(slowdown.mean - error, comingSlowdown(of: total.backlog)) : 0
         )
+        timeLimit *= Math.exp(Self.limitGrowth * seconds)
+        if !isTrafficMoved || total.servedTime > 2 * timeLimit {
+            timeLimit = .infinity
+        } else if strain > 0, let deadline = total.deadline {
+            timeLimit = deadline / 2
+        }
+        let expected: Double = usualTime * total.backlog.slowdown(usualTime: usualTime, queued: queued)
+        hasUsualTraffic = total.backlog.hasUsualTraffic
+        isLate = expected > max(timeLimit, Self.ratio * usualTime)
         secondsAtFullRelief = strain >= 1 ? secondsAtFullRelief + seconds : 0
+    }
+
+    /// Returns the logarithm of the slowdown that the requests in flight predict, less a margin for chance.
+    private func comingSlowdown(of backlog: Backlog) -> Double {
+        guard backlog.inFlight > 1 else { return 0 }
+        let predicted: Double = Math.log(max(1, backlog.slowdown(usualTime: usualTime)))
+        // New tunnels and downloads look like a queue, so the prediction may lead the measured times only so far.
+        return min(predicted, max(0, slowdown.mean) + 1) - 0.7 / backlog.inFlight.squareRoot()
     }
 }

@@ -4,6 +4,8 @@ extension PoolWeigher {
     private static let trialFactor: Double = 0.5
     /// The factor of a demoted backend that has its share back, which is below 1 so that reports still name it.
     private static let relievedFactor: Float = 0.99
+    /// The failure rate below which a demoted backend takes the excess before the others lose requests.
+    private static let maxRiskForExcess: Double = 0.7
 
     /// Finds the backends that fail, or succeed, significantly more or less often than the others.
     mutating func compareBackends() {
@@ -50,9 +52,28 @@ extension PoolWeigher {
                 rateDemoted(index, others: others, under: conditions)
             } else if !overload.isSevere,
                 hasDemoted[backends[index].zoneRank]
-                    ? history.isUnproductive || !history.hasSuccesses : history.isUnproductive && settings.comparesLoad
+                    ? history.isUnproductive || !history.hasSuccesses
+                    : history.isUnproductive && (settings.comparesLoad || hasUnevenQueues)
             {
                 histories[index].rating.grade = .unproven
+            }
+        }
+    }
+
+    /// Lets demoted backends exceed their share if they serve enough requests, or if those would be lost anyway.
+    func spillsToDemoted() -> [TierSpill] {
+        // Less traffic may not help, as with a slow database, so the healthy backends keep most of their usual requests.
+        guard overload.hasUsualTraffic, overload.isLate || overload.strain > 0 else { return [] }
+        return zones.indices.flatMap { rank in
+            [BackendRating.Grade.degraded, .failing].filter { grade in
+                overload.isLate
+                    || zones[rank].allSatisfy { histories[$0].rating.grade != grade || histories[$0].takesExcess }
+            }.map {
+                TierSpill(
+                    from: TierID(zoneRank: rank, grade: .healthy),
+                    to: TierID(zoneRank: rank, grade: $0),
+                    kind: .excess
+                )
             }
         }
     }
@@ -64,8 +85,12 @@ extension PoolWeigher {
         let relief: TrafficClaim = overload.relief(
             atFailureRate: history.risk,
             deadline: history.deadline,
+            faultSeconds: history.secondsDemoted,
             countsDelay: !(history.isFailing && conditions.isNearLimits)
         )
+        // Backends that shed load have no queue to even out.
+        histories[index].takesExcess =
+            relief.factor > 0 && relief.reason != .othersShedding && history.risk < Self.maxRiskForExcess
         let isTrialDue: Bool =
             (conditions.isQueueing || overload.strain > 0) && history.isTrialDue(isQueueing: conditions.isQueueing)
         // The others' load rises by at most the odds of a failure, so that a small pool risks little for a small gain.
@@ -79,6 +104,7 @@ extension PoolWeigher {
         histories[index].trafficReason = claim.reason
         histories[index].rating.failureFactor = min(Self.relievedFactor, BackendRating.step(claim.factor))
         // A load-based algorithm gives a backend that fails fast more than its share, which is the last way to shed load.
-        histories[index].rating.grade = overload.isSevere ? .healthy : history.isFailing ? .failing : .degraded
+        histories[index].rating.grade =
+            overload.isSevere && settings.comparesLoad ? .healthy : history.isFailing ? .failing : .degraded
     }
 }

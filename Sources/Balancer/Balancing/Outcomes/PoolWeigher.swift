@@ -25,6 +25,8 @@ package struct PoolWeigher: Sendable {
         package var isNearLimits: Bool = false
         /// Whether requests wait for a slot at those backends.
         package var isQueueing: Bool = false
+        /// The number of requests in the pool's queue on this node.
+        package var queued: Int = 0
 
         package init() {}
     }
@@ -63,6 +65,14 @@ package struct PoolWeigher: Sendable {
 
     /// Whether the healthy backends are so overloaded that a backend with this failure rate should relieve them.
     package func needsBackend(withFailureRate rate: Double) -> Bool { overload.relief(atFailureRate: rate).factor > 0 }
+
+    /// Whether moved traffic has left queues at some backends, which taking turns would not drain.
+    package var hasUnevenQueues: Bool { settings.weighsFailures && overload.strain > 0 }
+
+    /// The usual number of requests from this node that await a response head.
+    package var usualConcurrency: Double {
+        histories.reduce(0) { $0 + $1.strain.backlog.usualRate * Math.exp($1.strain.usualTimes.mean) / 1e6 }
+    }
 
     /// Whether the backends get at least about three requests a second each.
     package var isBusy: Bool { meanCount(of: \.errors) >= Self.maxOutcomes / 3 }
@@ -114,25 +124,26 @@ package struct PoolWeigher: Sendable {
         )
     }
 
-    /// Applies the recorded outcomes, and returns whether a rating or a spill changed.
+    /// Applies the recorded outcomes, and returns whether the selection table must change.
     package mutating func update(under conditions: Conditions, now: Duration) -> Bool {
         let seconds: Double = max(0, (now - updatedAt) / .seconds(1))
-        let before: ([BackendRating], [TierSpill]) = (histories.map(\.rating), spills)
+        let before: ([BackendRating], [TierSpill], Bool) = (histories.map(\.rating), spills, hasUnevenQueues)
         updatedAt = now
         addPendingOutcomes(after: seconds)
         if settings.weighsFailures { compareBackends() }
-        measureOverload(hasEjections: conditions.hasEjections, after: seconds)
+        measureOverload(under: conditions, after: seconds)
         if settings.weighsFailures { weighFailures(under: conditions) }
         if settings.weighsTimes { for zone in zones { weighTimes(of: zone) } }
         spills = zones.count > 1 ? planSpills(after: seconds) : []
         for spill in spills where spill.kind == .excess && spill.to.zoneRank > spill.from.zoneRank {
             spilledAt[spill.from.zoneRank] = now
         }
+        if settings.weighsFailures { spills += spillsToDemoted() }
         for index in histories.indices {
             (histories[index].pending, histories[index].pendingLocal) = (BackendOutcomes(), BackendOutcomes())
         }
         hasFailures = hasFailures && histories.contains { $0.errors.rate.failures + $0.losses.rate.failures > 0.25 }
-        return before != (histories.map(\.rating), spills)
+        return before != (histories.map(\.rating), spills, hasUnevenQueues)
     }
 
     /// Returns the fraction of `count` samples that remains after `seconds`.
@@ -161,8 +172,8 @@ package struct PoolWeigher: Sendable {
         }
     }
 
-    private mutating func measureOverload(hasEjections: Bool, after seconds: Double) {
-        let isMoved: Bool = hasEjections || zones.joined().contains { !histories[$0].isHealthy }
+    private mutating func measureOverload(under conditions: Conditions, after seconds: Double) {
+        let isMoved: Bool = conditions.hasEjections || zones.joined().contains { !histories[$0].isHealthy }
         trafficMovedAt = isMoved ? trafficMovedAt ?? updatedAt : nil
         let hasLasted: Bool = trafficMovedAt.map { updatedAt - $0 > Self.detectionSpread } ?? false
         for index in histories.indices where histories[index].isHealthy {
@@ -170,6 +181,7 @@ package struct PoolWeigher: Sendable {
         }
         overload.update(
             healthy: zones.joined().compactMap { histories[$0].showsStrain ? histories[$0].strain : nil },
+            queued: conditions.queued,
             isTrafficMoved: isMoved,
             after: seconds
         )

@@ -9,6 +9,7 @@ struct BackendTier: Sendable {
     private static let integerWeightScale = 64
 
     let id: TierID
+    let algorithm: BalancingAlgorithm
     /// The fraction that this tier gets of the requests that earlier tiers leave, in units of 2^-32.
     var share: UInt64 = 1 << 32
     /// The positions of the tiers that may take this tier's excess.
@@ -30,7 +31,7 @@ struct BackendTier: Sendable {
         slots: [WeightedLoad],
         previous: BackendTier?
     ) {
-        self.id = id
+        (self.id, self.algorithm) = (id, algorithm)
         let chosen = backends.indices.filter {
             backends[$0].acceptsWork && (algorithm.isHashBased || backends[$0].tier == id)
         }

@@ -17,7 +17,7 @@ package struct TierID: Sendable, Hashable, Comparable {
 /// Permission to move requests from one tier to another.
 package struct TierSpill: Sendable, Equatable {
     package enum Kind: Sendable {
-        /// The source is overloaded and the target is faster, so the target takes requests while it has less load.
+        /// The source is overloaded and the target is faster or has room, so the target takes requests while it has less load.
         case excess
         /// The source is overloaded, and a few requests measure whether the target is faster.
         case trial
