@@ -95,7 +95,7 @@ each_step() {
     "$1" simulations,release simulation-seeds step run_simulation_seeds
     "$1" simulations cluster-simulations step simulate_clusters
     "$1" simulations room-simulations step env APUS_SIMULATION_SEEDS=300 Integration/test.sh --filter RoomSimulationTests
-    "$1" simulations,release drawn-simulations step env APUS_SIMULATION_FIRST=7001 APUS_SIMULATION_SEEDS=1000 \
+    "$1" simulations,release drawn-simulations step env APUS_SIMULATION_FIRST=9001 APUS_SIMULATION_SEEDS=1000 \
         Integration/test.sh --filter DrawnScenarioTests
     "$1" simulations,release cache-simulations step env APUS_SIMULATION_SEEDS=1000 \
         Integration/test.sh --filter 'CacheScheduleTests|PurgeProtocolTests'

@@ -15,6 +15,8 @@ final class DegradedNode {
     let transport = DataPlanePeerMessageSender()
     private var observations: [Int: BackendObservation] = [:]
     var queue: [DegradedSimulation.Attempt] = []
+    /// The attempts that may still be at a backend, in pools with health checks.
+    var forwarded: [DegradedSimulation.Attempt] = []
     private let weighsFailures: Bool
     private let collector: OutcomeCollector
     private let loop = EmbeddedEventLoop()
@@ -88,6 +90,6 @@ final class DegradedNode {
         supervisor.stop()
         collector.remove(supervisor)
         loop.advanceTime(by: .seconds(1))
-        (transport.sendPacket, queue) = ({ _, _ in }, [])
+        (transport.sendPacket, queue, forwarded) = ({ _, _ in }, [], [])
     }
 }

@@ -6,14 +6,14 @@ extension DegradedScenario {
         var random = FastRandomGenerator(seed: seed &* 0x9E37_79B9_7F4A_7C15)
         func draw<Value>(_ values: Value...) -> Value { values[random.nextIntBelow(values.count)] }
         self.init(rate: 0)
-        backends = draw(2, 2, 3, 3, 4, 4, 5, 6, 8, 12, 20, draw(50, 100, 200))
+        backends = draw(2, 2, 2, 2, 2, 3, 3, 4, 4, 5, 6, 8, 12, 20, draw(50, 100, 200))
         slots = backends > 20 ? draw(1, 2) : draw(2, 4, 8)
         // Large pools get longer requests, which bounds the run time.
         work = max(draw(0.05, 0.1, 0.2, 0.3), Double(backends * slots) / 300)
         spread = draw(0.2, 0.4, 0.9)
         rate = (0.3 + 0.6 * random.unit()) * Double(backends * slots) / work
         patience = max(6 * work, draw(1, 2, 2, 5, 10, 30))
-        (retries, halfCloses, cancelling) = (draw(0, 0, 2), draw(false, true), draw(0, 0, 0, 0.05))
+        (retries, halfCloses, cancelling) = (draw(0, 0, draw(1, 2)), draw(false, true), draw(0, 0, 0, 0.05))
         (sheds, skipsAbandoned) = draw((false, false), (false, false), (false, true), (slots > 2, false))
         commonErrors = draw(0, 0, 0, 0.02)
         (nodes, hasLimit) = (draw(1, 3), draw(false, false, false, true))
@@ -34,8 +34,13 @@ extension DegradedScenario {
         event = draw(nil, draw(Event.slowDatabase(delay), .brokenEndpoint(draw(500, 503)), .throttledCrawler))
         eventDelay = draw(-8, 5, 5)
         let count = max(1, backends / draw(10, 5, 3))
-        switch random.nextIntBelow(12) {
+        hasChecks = backends <= 20 && draw(false, false, true)
+        switch random.nextIntBelow(13) {
         case 0: break
+        case 12:
+            // The peak builds a queue of a few seconds, in which health checks time out.
+            (faultLength, patience, hasChecks) = (draw(10, 20, 30), draw(5, 10, 30), backends <= 20)
+            peak = (1 + draw(2, 3, 4) / faultLength) * Double(backends * slots) / work
         case 1, 2: slowness = Array(repeating: draw(3, 10, 1_000), count: count)
         case 3:
             (failure, failing, faultLength, stagger) = (.refused, Array(repeating: 1, count: min(4, backends)), 2, 8)
@@ -53,6 +58,12 @@ extension DegradedScenario {
     var withPlainEjection: DegradedScenario {
         var control = control(passiveHealth: "{base_ejection: 10s\(hasAffinity ? "" : ", statuses: [500-599]")}")
         control.weighsFailures = false
+        return control
+    }
+
+    var withoutRetries: DegradedScenario {
+        var control = self
+        control.attempts = 1
         return control
     }
 
@@ -81,6 +92,10 @@ extension DegradedScenario {
     /// Whether there is a fault, and the other backends could serve all requests at 80 % load.
     var hasRoom: Bool {
         let faulty = stagger > 0 ? 1 : max(failing.count, slowness.count)
-        return faulty > 0 && rate * work <= 0.8 * Double((backends - faulty) * slots)
+        var time = work
+        // A request that waits for the database keeps its slot of `max_connections`.
+        if hasLimit, case .slowDatabase(let delay) = event { time += delay }
+        // A backend without a queue rejects requests long before it is that busy.
+        return faulty > 0 && !sheds && rate * time <= 0.8 * Double((backends - faulty) * slots)
     }
 }

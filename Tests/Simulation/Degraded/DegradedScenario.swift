@@ -39,6 +39,8 @@ struct DegradedScenario {
     var patience = 10.0
     /// The share of clients that cancel at a random moment instead.
     var cancelling = 0.0
+    /// The share of clients that cancel at a random moment within two seconds.
+    var impatient = 0.0
     /// The slowdowns and failure rates of the first backends during the fault.
     var slowness: [Double] = []
     var failing: [Double] = []
@@ -70,6 +72,10 @@ struct DegradedScenario {
     var skipsAbandoned = false
     /// Whether `max_connections` equals `slots`.
     var hasLimit = false
+    /// Whether the pool has default health checks, which wait in line with the requests.
+    var hasChecks = false
+    /// The number of backends that a node tries for one request; 1 stands for `retries: off`.
+    var attempts = 3
     var nodes = 3
     var algorithm = "least_connections"
     /// More keys of the pool, each preceded by a comma.
@@ -81,7 +87,9 @@ struct DegradedScenario {
     var yaml: String {
         let limit = hasLimit ? ", max_connections: \(slots)" : ""
         let list = (0..<backends).map { "{address: '127.0.0.1:\($0 + 1)', zone: z\(zone(of: $0))\(limit)}" }
-        let settings = settings + (hasSessions ? ", sticky: {cookie: {name: s}}" : "")
+        let settings =
+            settings + (hasSessions ? ", sticky: {cookie: {name: s}}" : "")
+            + (hasChecks ? ", health_check: {path: /}" : "")
         return """
             node: {zone: z0}
             listeners: {web: {address: '127.0.0.1:0', pool: main}}
@@ -120,6 +128,30 @@ struct DegradedScenario {
         "unavailable": .init(rate: 100, slots: 8, failing: [1], failure: .status(503)),
         "briefly unavailable": .init(rate: 80, work: 0.2, failing: [1], failure: .status(503), faultLength: 2),
         "pair": .init(rate: 23, backends: 2, slots: 5, work: 0.3, patience: 2, failing: [1], faultLength: 3),
+        "retrying pair": .init(
+            rate: 25.6,
+            backends: 2,
+            work: 0.25,
+            patience: 2,
+            failing: [1],
+            faultLength: 2,
+            spread: 0.3,
+            retries: 1,
+            halfCloses: true
+        ),
+        "sticky pair": .init(
+            rate: 25,
+            backends: 2,
+            slots: 2,
+            patience: 1,
+            failing: [1],
+            failure: .status(502),
+            faultLength: 2,
+            retries: 1,
+            hasSessions: true
+        ),
+        "missed checks": .init(rate: 20, peak: 28, slots: 1, work: 0.2, faultLength: 25, spread: 0.1, hasChecks: true),
+        "frozen": .init(rate: 30, patience: 25, failing: [1], failure: .hang, hasChecks: true),
         "retrying": .init(
             rate: 34,
             backends: 4,
@@ -181,6 +213,36 @@ struct DegradedScenario {
         ),
         "one of two suffices": .init(rate: 17, backends: 2, slots: 2, failing: [1], failure: .status(502)),
         "slow database": .broken(during: .slowDatabase(0.32)),
+        "slow database, some leave": .init(
+            rate: 40,
+            backends: 4,
+            slots: 100,
+            work: 0.08,
+            impatient: 0.15,
+            failing: [1],
+            failure: .status(502),
+            event: .slowDatabase(1.5)
+        ),
+        "slow database, few leave": .init(
+            rate: 40,
+            backends: 4,
+            slots: 100,
+            work: 0.08,
+            impatient: 0.15,
+            failing: [1],
+            failure: .status(502),
+            event: .slowDatabase(0.32)
+        ),
+        "overloaded pair": .init(
+            rate: 10,
+            backends: 2,
+            slots: 2,
+            work: 0.3,
+            patience: 2,
+            failing: [1],
+            faultLength: 60,
+            retries: 2
+        ),
         "shared 503": .broken(during: .brokenEndpoint(503)),
         "crawler": .broken(during: .throttledCrawler),
         "slow": .init(rate: 8, slowness: [10]),

@@ -40,7 +40,8 @@ final class DegradedSimulation {
     private var (traffic, random): (FastRandomGenerator, FastRandomGenerator)
     private let clock = SimulatedClock()
     private var busy: [Int]
-    private var queues: [ArraySlice<Attempt>]
+    /// The requests and health checks that wait at each backend.
+    private var queues: [ArraySlice<() -> Void>]
     /// The backend that each sticky session's cookie names.
     private var cookies: [Int: Int] = [:]
 
@@ -58,6 +59,13 @@ final class DegradedSimulation {
             node.transport.sendPacket = { message, _ in self.gossip(from: node) { $0.receive(message) } }
             for index in busy.indices {
                 node.supervisor.record(roundTrip: Int(scenario.roundTrip(to: index) * 1e6), ofBackend: index)
+                if scenario.hasChecks {
+                    DegradedChecker(of: index, in: node.supervisor, clock: clock, seed: random.next()) {
+                        self.check(index, from: node, reply: $0)
+                    } report: {
+                        self.reportHealth(of: index, from: node)
+                    }
+                }
             }
             clock.after(random.unit() / 10) { self.tick(node) }
         }
@@ -65,6 +73,7 @@ final class DegradedSimulation {
         clock.run(for: scenario.measuredPeriod.upperBound)
         while requests.contains(where: { $0.latency == nil }) { clock.run(for: 1) }
         clock.stop()
+        queues = []
         for node in nodes { node.stop() }
     }
 
@@ -99,6 +108,7 @@ final class DegradedSimulation {
                 self.dispatchQueue(of: $0)
             }
         }
+        if scenario.hasChecks { failOver(on: node) }
         dispatchQueue(of: node)
         if clock.now > scenario.faultPeriod.upperBound, !hasRecovered {
             recoveryTime = clock.now - scenario.faultPeriod.upperBound
@@ -107,6 +117,33 @@ final class DegradedSimulation {
             }
         }
         clock.after(PoolWeigher.updateInterval / .seconds(1)) { self.tick(node) }
+    }
+
+    private func reportHealth(of index: Int, from node: DegradedNode) {
+        if let report = node.supervisor.backends[index].healthState?.localObservation(now: node.supervisor.now()) {
+            gossip(from: node) {
+                if $0.supervisor.receive(report, aboutBackend: index, from: node.member.identity.name) {
+                    $0.supervisor.publishSnapshot()
+                }
+            }
+        }
+    }
+
+    /// Resends the requests that must leave a backend, which still does their work.
+    private func failOver(on node: DegradedNode) {
+        node.forwarded.removeAll { $0.backend == nil || $0.isOver || $0.hasHead }
+        guard node.supervisor.backends.contains(where: \.isDown) else { return }
+        let snapshot = node.supervisor.snapshot
+        for old in node.forwarded where old.tried.count + 1 < scenario.attempts {
+            guard let index = old.backend, snapshot.failover(fromBackend: index) == .all else { continue }
+            _ = release(old)
+            node.record(.connection(.backendDown), at: index, fingerprint: 0, isAimed: old.hasCookie)
+            let new = Attempt(old.request, node: node, start: old.start)
+            (old.isOver, new.tried) = (true, old.tried)
+            _ = new.tried.insertIfNotFull(index)
+            clock.after(old.start + old.request.patience - clock.now) { self.giveUp(new) }
+            enqueue(new)
+        }
     }
 
     private func enqueue(_ attempt: Attempt) {
@@ -155,6 +192,7 @@ final class DegradedSimulation {
             attempt.node.record(.status(status), at: index, fingerprint: random.next(), isAimed: isAimed)
         } else {
             attempt.node.supervisor.backendList.backends[index].failureStreak.recordSuccess()
+            if isComplete { attempt.node.observe(index, isSuccess: true) { $0.respondedAt = UInt64(clock.now * 1e9) } }
             attempt.node.observe(index, isSuccess: status == 200 && isComplete) {
                 $0.recordResponse(status: status, isComplete: isComplete, time: time, isAimed: isAimed)
             }
@@ -167,7 +205,7 @@ final class DegradedSimulation {
         guard let (index, _) = release(attempt) else { return }
         attempt.node.record(.connection(.connectionRefused), at: index, fingerprint: 0, isAimed: false)
         _ = attempt.tried.insertIfNotFull(index)
-        if attempt.tried.count < 3 { enqueue(attempt) } else { finish(attempt) }
+        if attempt.tried.count < scenario.attempts { enqueue(attempt) } else { finish(attempt) }
     }
 
     // MARK: Clients
@@ -182,6 +220,7 @@ final class DegradedSimulation {
             scenario.work * exp(scenario.spread * (normal - scenario.spread / 2))
             * (traffic.unit() < scenario.costly.share ? scenario.costly.factor : 1)
         request.patience = traffic.unit() < scenario.cancelling ? traffic.unit() * scenario.work : scenario.patience
+        if scenario.impatient > 0, traffic.unit() < scenario.impatient { request.patience = 2 * traffic.unit() }
         if scenario.measuredPeriod.contains(clock.now) { requests.append(request) }
         if scenario.hasSessions {
             let session = traffic.nextIntBelow(Int(3 * scenario.rate) + 1)
@@ -232,6 +271,7 @@ final class DegradedSimulation {
 
     private func forward(_ attempt: Attempt, to index: Int) {
         (attempt.backend, attempt.sentAt, attempt.request.backend) = (index, clock.now, index)
+        if scenario.hasChecks { attempt.node.forwarded.append(attempt) }
         let delay = 0.001 + scenario.roundTrip(to: index)
         if attempt.request.luck.unit() < fault(scenario.failing, index) ?? 0 {
             switch scenario.failure {
@@ -249,7 +289,24 @@ final class DegradedSimulation {
         } else if scenario.sheds {
             clock.after(delay) { self.endResponse(attempt, status: 503) }
         } else {
-            queues[index].append(attempt)
+            queues[index].append { self.serve(attempt, at: index) }
+        }
+    }
+
+    /// Handles a health check, which needs no work and does not notice error statuses.
+    private func check(_ index: Int, from node: DegradedNode, reply: @escaping (Bool) -> Void) {
+        if random.unit() < fault(scenario.failing, index) ?? 0 {
+            switch scenario.failure {
+            case .refused: return reply(false)
+            case .hang: return
+            case .badPath: if node === nodes[0] { return }
+            case .status, .stall: break
+            }
+        }
+        if busy[index] < scenario.slots || scenario.sheds { return reply(true) }
+        queues[index].append {
+            reply(true)
+            self.queues[index].popFirst()?()
         }
     }
 
@@ -273,7 +330,7 @@ final class DegradedSimulation {
         busy[index] += 1
         clock.after(min(work * (fault(scenario.slowness, index) ?? 1), faultLeft(at: index) + work)) { [self] in
             busy[index] -= 1
-            if let next = queues[index].popFirst() { serve(next, at: index) }
+            queues[index].popFirst()?()
             clock.after(delay) { self.endResponse(attempt, status: status) }
         }
     }

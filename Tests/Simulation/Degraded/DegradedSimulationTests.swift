@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test(
-        arguments: ["one of two suffices", "slow database", "shared 503", "crawler"],
+        arguments: ["one of two suffices", "slow database", "slow database, few leave", "shared 503", "crawler"],
         ["round_robin", "least_connections", "consistent_hash"]
     )
     func a_broken_backend_stays_out_while_the_others_cope(name: String, algorithm: String) throws {
@@ -66,6 +66,28 @@ import Testing
     @Test(arguments: ["pair", "retrying", "restarts"], ["round_robin", "least_connections"])
     func a_brief_fault_has_no_lasting_effect(name: String, algorithm: String) throws {
         #expect(try median(name, algorithm, nodes: 1, aftermath: 30) { $0.share(from: 12) { !$0.succeeded } } < 0.01)
+    }
+
+    /// A collapse is a matter of chance, so every run counts.
+    @Test(arguments: [("retrying pair", 0.02), ("sticky pair", 0.1)])
+    func retries_sustain_no_overload_after_a_brief_fault(name: String, maxFailed: Double) throws {
+        var scenario = try #require(DegradedScenario.named[name])
+        (scenario.algorithm, scenario.aftermath) = ("round_robin", 25)
+        for seed: UInt64 in 1...12 {
+            #expect(try DegradedSimulation(scenario, seed: seed).failedShare < maxFailed, "\(seed)")
+        }
+    }
+
+    @Test(arguments: [("overloaded pair", "least_connections"), ("slow database, some leave", "round_robin")])
+    func a_broken_backend_takes_only_what_would_be_lost(name: String, algorithm: String) throws {
+        let before = try median(name, algorithm, with: Self.off, aftermath: 20, of: \.failedShare)
+        #expect(try median(name, algorithm, aftermath: 20, of: \.failedShare) <= before + 0.02)
+    }
+
+    @Test(arguments: ["round_robin", "least_connections"])
+    func requests_leave_a_frozen_backend_but_not_a_busy_one(algorithm: String) throws {
+        #expect(try median("frozen", algorithm, of: \.failedShare) == 0)
+        #expect(try median("missed checks", algorithm, aftermath: 30, of: \.failedShare) < 0.02)
     }
 
     @Test func relief_comes_before_impatient_clients_retry() throws {

@@ -9,6 +9,8 @@ import Testing
         let (defaults, off, ejection): (Double, Double, Double)
         /// The share that a lasting total fault added, if there was one and the other backends had room.
         var added: Double?
+        /// The share that resent requests added, if a peak made backends miss their health checks.
+        var addedByResends: Double?
 
         var isWorseThanOff: Bool { defaults > off + 0.05 }
         var isWorseThanEither: Bool { defaults > min(off, ejection) + 0.05 }
@@ -22,6 +24,7 @@ import Testing
             off = try run(scenario.withoutPassiveHealth)
             ejection = try run(scenario.withPlainEjection)
             if scenario.hasLastingTotalFault, scenario.hasRoom { added = try defaults - run(scenario.withoutFault) }
+            if scenario.hasChecks, scenario.peak != nil { addedByResends = try defaults - run(scenario.withoutRetries) }
             if isWorseThanEither || SeedRunner.replayed != nil { print("APUS_SIMULATION_SEED=\(seed): \(self)") }
         }
     }
@@ -45,6 +48,13 @@ import Testing
         let added = results.compactMap(\.added)
         print("\(results.count) scenarios: \(failed); over 5 points worse than \(worse)")
         print("\(added.count) lasting total faults added \(mean(added))")
+        let (losses, resends) = (results.map { $0.defaults - $0.off }, results.compactMap(\.addedByResends))
+        print(
+            "worst losses to off: \(losses.sorted().suffix(5)); resends added \(mean(resends)) in \(resends.count) peaks"
+        )
+        #expect(Double(losses.count { $0 > 0.2 }) <= (0.002 * Double(results.count)).rounded())
+        #expect(losses.allSatisfy { $0 < 0.3 })
+        #expect(mean(resends) <= 0.01)
         #expect(failed.defaults < min(failed.off, failed.ejection))
         #expect(Double(worse.off) <= (0.025 * Double(results.count)).rounded(.up))
         #expect(Double(worse.either) <= (0.05 * Double(results.count)).rounded(.up))

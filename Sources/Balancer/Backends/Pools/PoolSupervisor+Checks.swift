@@ -184,7 +184,7 @@ extension PoolSupervisor {
     }
 
     /// With no backend up, decides from recent request outcomes whether a down backend still serves as a last resort.
-    private func updateLastResortUsability(ofBackend backendIndex: Int) {
+    func updateLastResortUsability(ofBackend backendIndex: Int) {
         guard self.backends[backendIndex].state == .down, self.sharedPool.configuration.panicThresholdPercent == nil,
             self.backends[backendIndex].isUsable != self.backends[backendIndex].isUsableAsLastResort,
             !self.isAnyBackendUp
