@@ -69,7 +69,7 @@ extension HAProxyImporter {
                 sharedName: sharedNames?[index]
             )
         }
-        if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
+        pool.setBackends(Array(zip(backends, servers.map(\.line.origin))), diagnostics)
         importedConfig.pools[index] = pool
     }
 

@@ -30,21 +30,9 @@ extension NginxImporter {
                 "Apus measures only the time to the first byte of HTTP responses"
             )
         }
-        var backends: [Setting] = []
-        var indicesByAddress: [String?: Int] = [:]
+        var backends: [(Setting, ImportedRoute.SourceDirective)] = []
         for server in block where server.name == "server" {
-            guard let backend = backendSetting(server, &pool) else { continue }
-            let address = backend.text ?? backend.settings["address"]?.text
-            if let duplicate = indicesByAddress[address], address != nil {
-                let weights = [backends[duplicate], backend].map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
-                var both = backends[duplicate].settings
-                both["address"] = address.map { .text($0) }
-                both["weight"] = .text("\(weights[0] + weights[1])")
-                backends[duplicate] = .mapping(both)
-            } else {
-                indicesByAddress[address] = backends.count
-                backends.append(backend)
-            }
+            if let backend = backendSetting(server, &pool) { backends.append((backend, server.origin)) }
         }
         let failureOptions: [Set<String>] = block.filter { $0.name == "server" }.map { server in
             Set(server.arguments.filter { $0.hasPrefix("max_fails=") || $0.hasPrefix("fail_timeout=") })
@@ -58,7 +46,7 @@ extension NginxImporter {
                 )
             )
         }
-        if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
+        pool.setBackends(backends, diagnostics)
         importedConfig.pools[index] = pool
     }
 
