@@ -51,13 +51,16 @@ import Testing
             "\(imported.yaml)"
         )
         let refused = all.prefix { $0.staticFiles == nil }.map(\.match.path)
-        #expect(refused == [.regex(#".*\.php"#), .regex(".*/")], "\(imported.yaml)")
+        #expect(refused == [.regex(#".*\n"#), .regex(#".*\.php"#), .regex(".*/")], "\(imported.yaml)")
     }
 
     @Test("an existing index page takes precedence over a missing script")
     func pageInPlaceOfCode() throws {
         let imported = try site("index index.php index.html;", others: ["/srv/www/index.html": ""])
-        #expect(try routes(of: imported).map(\.match.path) == [.regex(#".*\.php"#), nil], "\(imported.yaml)")
+        #expect(
+            try routes(of: imported).map(\.match.path) == [.regex(#".*\n"#), .regex(#".*\.php"#), nil],
+            "\(imported.yaml)"
+        )
     }
 
     @Test("serves static files and returns 501 for a script fallback")

@@ -56,6 +56,7 @@ import Testing
         let locations = (100..<300).map { "location /a-service-with-a-long-name-\($0)/ { \(content) }" }.joined()
         let imported = try nginx("server { listen 80; \(locations) }")
         #expect(imported.remarks == [])
-        #expect(imported.yaml.ranges(of: "path_regex: ").count == 4)
+        // Routes that return 404 bring one more, for paths that end in a newline.
+        #expect(imported.yaml.ranges(of: "path_regex: ").count == (content.hasPrefix("return") ? 5 : 4))
     }
 }

@@ -75,6 +75,8 @@ package struct Importer {
         config.finishLimits(diagnostics)
         SettingRangeAdjuster(diagnostics: diagnostics, position: diagnostics.start)
             .adjust(&config)
+        config.reportPathParameters(diagnostics)
+        if format == .nginx { config.denyTrailingNewlines(diagnostics) }
         config.reportBehaviorDifferences(diagnostics)
         config.reportLimitDifferences(diagnostics)
         config.addDefaultsComment(sourceProxyName: format.displayName)

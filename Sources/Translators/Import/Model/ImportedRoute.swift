@@ -24,6 +24,12 @@ struct ImportedRoute: Equatable {
         var position: FilePosition
     }
 
+    /// The settings that deny or limit requests, or hide headers.
+    static let protectionKeys: [String] =
+        InvalidSettingRemover.authSettingNames + [
+            "rate_limit", "client_limit", "request_headers.remove", "response_headers.remove",
+        ]
+
     static func proxying(toPool name: String) -> Self {
         Self(actionSettings: Settings(entries: [.init(key: "pool", value: .text(name))]))
     }

@@ -234,12 +234,8 @@ struct RoutingTreeFlattener {
 
 extension ImportedRoute {
     fileprivate func hasProtection(missingFrom other: Self) -> Bool {
-        let keys: [String] =
-            InvalidSettingRemover.authSettingNames + [
-                "rate_limit", "client_limit", "request_headers.remove", "response_headers.remove",
-            ]
-        return deniesRequests && origin != nil
-            || keys.contains { settings[$0] != nil && settings[$0] != other.settings[$0] }
+        deniesRequests && origin != nil
+            || Self.protectionKeys.contains { settings[$0] != nil && settings[$0] != other.settings[$0] }
     }
 }
 
