@@ -28,6 +28,7 @@ import Testing
             ("rewrite /a/(.*) /$1 redirect;", "only at the start of the path"),
             ("return 200 $arg_a;", "names are case-sensitive"),
             ("if ($http_a = '') { return 403; }", "not an empty one"),
+            ("if ($http_host != a.example) { return 403; }", "with any port"),
             ("auth_request /a;", "the auth service gets"),
             ("proxy_pass http://10.0.0.1;", "X-Accel-Redirect is not followed"),
             ("return 200 a;", "'return' directive sends the same Content-Type"),
@@ -43,6 +44,8 @@ import Testing
         arguments: [
             ("monitor-uri /a", "also matches URLs with a query"), ("http-request deny if { urlp(a) b }", "are decoded"),
             ("http-request deny if { cook(a) b }", "the first cookie"),
+            ("http-request deny if { cookie(a) -m str b }", "the first cookie"),
+            ("http-request deny if { hdr_end(host) .int }", "needs a label"),
             ("http-request replace-path /a/(.*) /\\1", "only at the start of the path"),
         ]
     )
@@ -56,5 +59,33 @@ import Testing
         let text = comments(try site("", backend: "cookie A insert\nserver a 10.0.0.1:80"))
         #expect(text.contains("Responses from Apus have no Server header"))
         #expect(text.contains("The sticky cookie is signed"))
+    }
+
+    @Test(
+        "notes what a limit expects of a trusted proxy",
+        arguments: [
+            ("X-Forwarded-For", "a client's Forwarded header"), ("X-Real-IP", "must send one address"),
+            ("CF-Connecting-IP", "must send one address"),
+        ],
+        ["limit_req zone=z;", ""]
+    )
+    func ofTrustedProxy(source: (header: String, advice: String), limit: String) throws {
+        let imported: Imported = try nginx(
+            """
+            limit_req_zone $binary_remote_addr zone=z:1m rate=1r/s;
+            set_real_ip_from 10.0.0.1; real_ip_header \(source.header); real_ip_recursive on;
+            server { listen 80; location / { \(limit) proxy_pass http://a; } }
+            """
+        )
+        #expect(imported.outcome.diagnostics.contains { $0.advice.contains(source.advice) } == !limit.isEmpty)
+        #expect(imported.diagnostics.filter(\.needsAction) == [])
+    }
+
+    @Test("hides what nginx hides by default", arguments: ["x-accel-charset", "x-accel-limit-rate", "x-pad"])
+    func hiddenHeader(name: String) throws {
+        #expect(try nginx("server { location / { proxy_pass http://a; } }").yaml.contains(name))
+        #expect(
+            try !nginx("server { location / { proxy_pass_header \(name); proxy_pass http://a; } }").yaml.contains(name)
+        )
     }
 }

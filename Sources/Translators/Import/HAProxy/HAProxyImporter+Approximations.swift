@@ -42,7 +42,7 @@ extension HAProxyImporter {
             (["monitor-uri"], "monitor-uri also matches URLs with a query; its response has no body or added headers"),
             (["url_param", "urlp"], "query parameters are decoded, may omit '=', and are separated only by '&'"),
             ([" maxconn "], "at most queue.limit requests, by default 1024, wait for full servers"),
-            (["cook(", "cook_"], "conditions test only the first cookie of a name"),
+            (["cook(", "cook_", "cookie("], "conditions test only the first cookie of a name"),
         ]
         for (markers, difference) in differences
         where lines.contains(where: { line in markers.contains { line.text.contains($0) } }) {

@@ -96,6 +96,7 @@ final class HAProxyImporter {
         for section in sections where section.kind == "cache" { reportCacheLines(of: section) }
         readGlobalSettings(sections)
         readLogFormat(sections)
+        importedConfig.add(maps: mapTranslator.mapsByName)
         importedConfig.reportMatchDifferences(diagnostics, sourceProxyName: "HAProxy")
         let headerFetch = #/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#
         if sections.flatMap(\.lines).contains(where: { $0.text.contains("hdr") && $0.text.contains(headerFetch) }) {
@@ -103,7 +104,6 @@ final class HAProxyImporter {
                 "Apus reads a custom header as one value; HAProxy's hdr() splits it into comma-separated elements."
             )
         }
-        importedConfig.add(maps: mapTranslator.mapsByName)
         diagnostics.report(unread: sections.flatMap(\.unread))
         return importedConfig
     }

@@ -28,7 +28,7 @@ extension ImportedConfig {
             ),
             (
                 !routes.isEmpty,
-                "Routes match the normalized path, so a rule that allows /a also allows /a;x, and one that denies x misses it. Apus resolves dot segments (/./ and /../) for "
+                "Routes match the normalized path, so a rule that allows /a also allows /a;x, and one that denies .php misses /x;.php. Apus resolves dot segments (/./ and /../) for "
                     + "backends too, which breaks signatures that cover such a path. A rewrite may remove path parameters such as ;v=1."
             ),
             (
@@ -96,7 +96,7 @@ extension ImportedConfig {
         }
         if all.contains(where: { $0["rate_limit"] != nil }) {
             diagnostics.addGeneral(
-                "A rate_limit is a token bucket: it refills evenly, does not count rejected requests, and counts OPTIONS separately."
+                "A rate_limit is a token bucket: it allows a first burst, refills evenly, does not count rejected requests, and counts OPTIONS separately."
             )
         }
     }
@@ -120,7 +120,13 @@ extension ImportedConfig {
                 "A path_prefix matches whole segments: the imported prefix \(path)/ also matches \(path)."
             )
         }
-        if listeners.contains(where: { $0.routes.contains { !$0.match.hosts.isEmpty } }) {
+        let hosts: [String] = listeners.flatMap(\.routes).flatMap(\.match.hosts)
+        if hosts.contains(where: { $0.hasPrefix("*.") }) {
+            diagnostics.addGeneral(
+                "A wildcard host needs a label before its suffix, so a rule for *.example misses the host .example."
+            )
+        }
+        if !hosts.isEmpty || settings["maps"]?.allStrings.contains(where: { $0.contains("${host}") }) == true {
             diagnostics.addGeneral(
                 "A host matches with any port; \(sourceProxyName) treats a Host header with a port as a different host."
             )

@@ -31,10 +31,7 @@ extension ImportedConfig {
                 continue
             }
             listeners[index].settings["trusted_proxies"] = Self.privateNetworks
-            let all: [Settings] = [listener.settings] + listener.routes.map(\.settings)
-            if all.contains(where: {
-                $0["client_limit"] != nil || $0["rate_limit"]?.elements.contains { $0.settings["key"] != nil } == true
-            }) {
+            if listener.limitsEachClient {
                 let advice: String =
                     "clients in private networks can evade limits with X-Forwarded-For: narrow trusted_proxies to your proxies"
                 diagnostics.add(.unprotected, "listener \(listener.name)", at: diagnostics.start, advice)
@@ -58,12 +55,16 @@ extension ImportedConfig {
         }
         let expectations: KeyValuePairs<String, String> = [
             "trusted_proxies":
-                "trusted proxies must always send X-Forwarded-For, or address rules read a client's Forwarded header",
+                "trusted proxies must always send X-Forwarded-For, or address rules and limits read a client's Forwarded header",
             "client_ip_header":
-                "the proxy must send one address in client_ip_header, or address rules test the proxy's address",
+                "the proxy must send one address in client_ip_header, or address rules and limits use the proxy's address or X-Forwarded-For",
+            "trusted_headers":
+                "trusted proxies must always set the trusted_headers, or address rules and limits read X-Forwarded-For",
         ]
         for (key, advice) in expectations {
-            report(advice) { $0.settings[key] != nil && $0.routes.contains(where: testsClientIP) }
+            report(advice) {
+                $0.settings[key] != nil && ($0.limitsEachClient || $0.routes.contains(where: testsClientIP))
+            }
         }
         for key in ["trusted_proxies", "accept_proxy"] {
             let advice: String = "\(key) lists the private networks: replace them with your proxies' addresses"
@@ -100,6 +101,14 @@ extension ImportedConfig {
         let keys = maps.compactMap { settings[["maps", $0, "key"]]?.text }.joined(separator: " ")
         return route.match.valueConditions.contains { $0.sectionKey == "headers" && isForwardedHeader($0.name) }
             || (texts + keys).contains("${header:x-forwarded-")
+    }
+}
+
+extension ImportedConfig.Listener {
+    fileprivate var limitsEachClient: Bool {
+        ([settings] + routes.map(\.settings)).contains {
+            $0["client_limit"] != nil || $0["rate_limit"]?.elements.contains { $0.settings["key"] != nil } == true
+        }
     }
 }
 

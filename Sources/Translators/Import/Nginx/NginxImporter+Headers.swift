@@ -236,7 +236,10 @@ extension NginxImporter {
     }
 
     /// Backend response headers that nginx hides by default.
-    private static let defaultHiddenHeaders = ["server", "x-accel-buffering", "x-accel-expires", "x-accel-redirect"]
+    private static let defaultHiddenHeaders: [String] = [
+        "server", "x-accel-buffering", "x-accel-charset", "x-accel-expires", "x-accel-limit-rate", "x-accel-redirect",
+        "x-pad",
+    ]
 
     private func readExpires(
         _ expires: NginxDirective,

@@ -202,6 +202,9 @@ final class NginxImporter {
         if directives.contains(where: { $0.text.contains("$server_port") }) {
             all.append("in headers, $server_port is the port that the client requested")
         }
+        if directives.contains(where: { ["if", "map", "set"].contains($0.name) && $0.text.contains("http_host") }) {
+            all.append("a condition on $http_host may match with any port")
+        }
         let namedValue = #/\$\{?(arg|cookie)_/#
         if directives.contains(where: { $0.text.contains("$") && $0.text.contains(namedValue) }) {
             all.append("argument and cookie names are case-sensitive, and cookie values lose their quotes")
@@ -240,9 +243,7 @@ final class NginxImporter {
             all.append("an alias may serve an index file without redirecting /dir to /dir/")
         }
         if directives.contains(where: { $0.name == "proxy_pass" }) {
-            all.append(
-                "X-Accel-Redirect is not followed, and X-Accel-Charset, X-Accel-Limit-Rate and X-Pad reach clients"
-            )
+            all.append("X-Accel-Redirect is not followed, and X-Accel-Charset and X-Accel-Limit-Rate have no effect")
         }
         return all
     }
