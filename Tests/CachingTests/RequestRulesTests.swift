@@ -1,7 +1,7 @@
-import Caching
 import Testing
 
 @testable import ApusConfiguration
+@testable import Caching
 
 struct RequestRulesTests {
     private let rules = RequestRules(
@@ -37,6 +37,14 @@ struct RequestRulesTests {
         #expect(
             keyCount("for=a;host=h", "for=a;host=i", "for=a;host=h;proto=https", "for=a,host=h", "for=\";host=h") == 5
         )
+    }
+
+    @Test func credentialNamesAreSorted() {
+        var key = Array("k".utf8)
+        withHead("Cookie: z=1; a=; B=2|X-Token: 1|X-Key: |User-Agent: a|cookie: a=1; a1; z=2") {
+            CredentialNames.append(of: $0, to: &key)
+        }
+        #expect(String(decoding: key, as: UTF8.self) == "k\ncredential names\nB=\na1;\na;\na=\nx-token\nz=\nz=")
     }
 
     @Test func keyedHeaders() {

@@ -30,22 +30,30 @@ enum CredentialNames {
 
     /// Appends the sorted names of a request's cookies and credential headers to a key.
     static func append(of request: UnsafeRawBufferPointer, to key: inout [UInt8]) {
-        var names: [[UInt8]] = []
+        var text: [UInt8] = []
+        var names: [Range<Int>] = []
+        text.reserveCapacity(512)
+        names.reserveCapacity(32)
+        func endName() { names.append((names.last?.upperBound ?? 0)..<text.count) }
         for line in HeaderLines(request) {
             if line.isNamed("cookie") {
                 var cookies: CookiePairs = CookiePairs(line.value)
                 // Some applications empty a cookie at logout, which then differs from one with a value.
                 while let cookie = cookies.next() {
-                    names.append(Array(cookie.name) + (cookie.value.isEmpty ? ";" : "=").utf8)
+                    text += cookie.name
+                    text.append(UInt8(ascii: cookie.value.isEmpty ? ";" : "="))
+                    endName()
                 }
             } else if !line.value.isEmpty, !self.isExempt(line.name), self.suggestsCredentials(line.name) {
-                names.append(line.name.map(ASCII.lowercased))
+                for byte in line.name { text.append(ASCII.lowercased(byte)) }
+                endName()
             }
         }
         key += "\ncredential names".utf8
-        for name in names.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
+        names.sort { text[$0].lexicographicallyPrecedes(text[$1]) }
+        for name in names {
             key.append(UInt8(ascii: "\n"))
-            key += name
+            key += text[name]
         }
     }
 
