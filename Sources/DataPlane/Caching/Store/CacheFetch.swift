@@ -37,8 +37,8 @@ package final class CacheFetch: Sendable {
     /// The stored response that this fetch is to replace or confirm.
     package let expired: CacheEntry?
     package let kind: Kind
-    /// Whether the request drops the client's validators, to get a response that is known to be storable.
-    package let dropsValidators: Bool
+    /// Whether the key has a stored response, or is known to be storable.
+    package let isKeyKnown: Bool
     /// The pool's definition, if a rollout is trying it out; see ``PoolDefinitions``.
     let watchedKey: PurgeKey?
     let startedAt: UInt64
@@ -56,7 +56,7 @@ package final class CacheFetch: Sendable {
         lastPurge: UInt64,
         now: UInt64
     ) {
-        self.dropsValidators = kind != .unchanged && (isStorable || expired != nil)
+        self.isKeyKnown = isStorable || expired != nil
         (self.key, self.watchedKey) = (key.compacted, watchedKey)
         self.variantKey = variantKey?.compacted ?? self.key
         (self.expired, self.kind, self.lastPurge, self.startedAt) = (expired, kind, lastPurge, now)
@@ -64,6 +64,9 @@ package final class CacheFetch: Sendable {
 
     /// The time at which the waiters get a stale response, or at least one of them goes to the backend.
     package var deadline: UInt64 { self.startedAt + Self.maxWait }
+
+    /// Whether the request drops the client's validators, to get a response that is known to be storable.
+    package var dropsValidators: Bool { self.kind != .unchanged && self.isKeyKnown }
 
     /// Whether the fetch replaces a response from before the pool's watched definition.
     package var testsDefinition: Bool { self.expired?.predates(self.watchedKey) == true }

@@ -133,6 +133,16 @@ import Testing
         #expect(client.text.hasSuffix("page") != [401, 403, 404, 410].contains(status))
     }
 
+    @Test(arguments: [400, 408, 413, 414, 431], [false, true])
+    func aRequestErrorEndsWaitingOnlyForAnUnknownPage(status: Int, isKnown: Bool) throws {
+        let site = try CachedSite()
+        if isKnown { try site.fill() }
+        site.harness.server.purgeCache([.all])
+        try site.fill(status: status)
+        for _ in 0..<3 { try site.send() }
+        #expect(site.fetches == (isKnown ? 1 : 3))
+    }
+
     @Test func aHungFetchIsNoFailureYet() throws {
         let site = try CachedSite()
         try site.fill()

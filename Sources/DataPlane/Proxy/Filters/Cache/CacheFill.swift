@@ -91,7 +91,8 @@ final class CacheFill: ResponseObserver {
             self.end(.abandoned, context.method == .get ? .status : .method, context)
             return nil
         }
-        let isRequestError: Bool = Self.requestErrors.contains(parsed.status)
+        // An unknown key may be a long poll that always ends like this.
+        let isRequestError: Bool = self.fetch.isKeyKnown && Self.requestErrors.contains(parsed.status)
         do throws(CacheDetail) {
             if isRequestError, let expired = self.fetch.expired, expired.response.status != parsed.status {
                 throw .status
