@@ -15,6 +15,8 @@ final class CacheSlot: @unchecked Sendable {
     }
 
     private static let maxUses: UInt8 = 3
+    /// How long requests do not wait for each other after an unshareable response.
+    private static let unshareableTime: UInt64 = 120 * Freshness.second
 
     // Changed under both the eviction lock and the shard's lock, and read under either.
     var key: CacheKey
@@ -53,6 +55,11 @@ final class CacheSlot: @unchecked Sendable {
     }
 
     var weight: Int { self.cost + (self.entry?.response.body.length ?? 0) }
+
+    func preventsWaiting(at now: UInt64) -> Bool { self.isUnshareable && now < self.fetchedAt + Self.unshareableTime }
+
+    /// Whether the content shows more than a 304 does, for example that the whole response is too large.
+    func outranksNotModified(at now: UInt64) -> Bool { !self.isUnshareable || self.preventsWaiting(at: now) }
 
     func countUse() {
         let uses: UInt8 = self.uses.load(ordering: .relaxed)

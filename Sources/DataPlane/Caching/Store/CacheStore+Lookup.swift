@@ -22,8 +22,6 @@ extension CacheStore {
         case fetch(CacheFetch)
     }
 
-    /// How long requests do not wait for each other after an unshareable response.
-    private static let unshareableTime: UInt64 = 120 * Freshness.second
     private static let minRefreshInterval: UInt64 = Freshness.second
     /// How long after a failed fetch the backends are assumed to be failing still.
     private static let failureTime: UInt64 = 60 * Freshness.second
@@ -111,7 +109,7 @@ extension CacheStore {
                 return .stale(expired, refresh: isDue ? begin(.shared) : nil, hidesFailure: isFailing || hangs)
             }
         }
-        let isMarked: Bool = slot.map { $0.isUnshareable && now < $0.fetchedAt + Self.unshareableTime } ?? false
+        let isMarked: Bool = slot.map { $0.preventsWaiting(at: now) } ?? false
         guard role != .passer, !isMarked else { return .fetch(begin(.unchanged)) }
         guard slot?.entry?.isWorthWaiting != false else {
             // Nobody waits for this fetch, but its deadline shows when to serve the stale response.

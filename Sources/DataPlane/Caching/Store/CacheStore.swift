@@ -118,8 +118,9 @@ package final class CacheStore: Sendable {
         self.inventory.withLock { inventory in
             self.shard(of: key).state.withLock { shard in
                 guard shard.slots[key]?.fetchedAt ?? 0 <= fetch.startedAt else { return }
-                // A 304 shows less than a whole response, which may for example have been too large.
-                if case .storable = content, shard.slots[key] != nil { return }
+                if case .storable = content, shard.slots[key]?.outranksNotModified(at: fetch.startedAt) == true {
+                    return
+                }
                 // Removing the old key lets the table, the slot and the entry share one buffer.
                 let known: CacheSlot? = shard.slots.removeValue(forKey: key)
                 let slot: CacheSlot = known ?? CacheSlot(key: key)

@@ -143,6 +143,16 @@ import Testing
         #expect(site.fetches == (isKnown ? 1 : 3))
     }
 
+    @Test(arguments: [110, 130]) func pollsFillTheCacheOnceAMarkHasExpired(seconds: Int) throws {
+        let site = try CachedSite()
+        try site.fill("Cache-Control: private\r\n")
+        site.harness.advanceTime(.seconds(seconds))
+        try site.send("If-None-Match: \"own\"\r\n")
+        try site.respond("Cache-Control: max-age=9\r\n", status: 304, body: "")
+        try site.send("If-None-Match: \"own\"\r\n")
+        #expect(try site.respond().text.contains("own") == (seconds == 110))
+    }
+
     @Test func aHungFetchIsNoFailureYet() throws {
         let site = try CachedSite()
         try site.fill()
