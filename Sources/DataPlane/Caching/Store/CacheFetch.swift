@@ -18,6 +18,8 @@ package final class CacheFetch: Sendable {
         case unshareable
         /// A 304 for the client's own validators shows that the whole response could be stored.
         case storable
+        /// A 304 for the client's own validators has no lifetime, though the whole response may have one.
+        case notModified
         case failed
         /// The fetch says nothing about the response, for example because its client has left.
         case abandoned

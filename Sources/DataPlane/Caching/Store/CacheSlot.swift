@@ -12,6 +12,8 @@ final class CacheSlot: @unchecked Sendable {
         case unshareable
         /// There is no response, as after a purge, but the next one can probably be stored.
         case storable
+        /// Only a 304 without a lifetime has been seen, so requests with validators do not wait, but others do.
+        case notModified
     }
 
     private static let maxUses: UInt8 = 3
@@ -50,16 +52,25 @@ final class CacheSlot: @unchecked Sendable {
         return switch self.content {
         case .entry(let entry): own + entry.cost
         case .variants(let vary): own + vary.cost
-        case .unshareable, .storable: own
+        case .unshareable, .storable, .notModified: own
         }
     }
 
     var weight: Int { self.cost + (self.entry?.response.body.length ?? 0) }
 
-    func preventsWaiting(at now: UInt64) -> Bool { self.isUnshareable && now < self.fetchedAt + Self.unshareableTime }
+    func preventsWaiting(hasValidators: Bool, at now: UInt64) -> Bool {
+        guard now < self.fetchedAt + Self.unshareableTime else { return false }
+        return if case .notModified = self.content { hasValidators } else { self.isUnshareable }
+    }
 
     /// Whether the content shows more than a 304 does, for example that the whole response is too large.
-    func outranksNotModified(at now: UInt64) -> Bool { !self.isUnshareable || self.preventsWaiting(at: now) }
+    func outranksNotModified(at now: UInt64) -> Bool {
+        switch self.content {
+        case .entry, .variants, .storable: true
+        case .unshareable: now < self.fetchedAt + Self.unshareableTime
+        case .notModified: false
+        }
+    }
 
     func countUse() {
         let uses: UInt8 = self.uses.load(ordering: .relaxed)

@@ -35,6 +35,7 @@ extension CacheStore {
         _ key: CacheKey,
         request: UnsafeRawBufferPointer,
         as role: Role,
+        hasValidators: Bool = false,
         watchedKey: PurgeKey? = nil,
         now: UInt64
     ) -> Lookup {
@@ -51,7 +52,9 @@ extension CacheStore {
                 case .variants(let found) where variantKey == nil:
                     vary = found
                     return nil
-                default: return self.miss(key, variantKey, slot, as: role, watchedKey, in: &shard, now: now)
+                default:
+                    let passes: Bool = slot?.preventsWaiting(hasValidators: hasValidators, at: now) == true
+                    return self.miss(key, variantKey, slot, as: passes ? .passer : role, watchedKey, in: &shard, now: now)
                 }
             }
             if let lookup { return lookup }
@@ -109,8 +112,7 @@ extension CacheStore {
                 return .stale(expired, refresh: isDue ? begin(.shared) : nil, hidesFailure: isFailing || hangs)
             }
         }
-        let isMarked: Bool = slot.map { $0.preventsWaiting(at: now) } ?? false
-        guard role != .passer, !isMarked else { return .fetch(begin(.unchanged)) }
+        guard role != .passer else { return .fetch(begin(.unchanged)) }
         guard slot?.entry?.isWorthWaiting != false else {
             // Nobody waits for this fetch, but its deadline shows when to serve the stale response.
             return .fetch(begin(running == nil && hasFallback ? .shared : .unshared))

@@ -84,6 +84,7 @@ package final class CacheStore: Sendable {
         case .unshareable where !self.hasRecentMark(for: fetch):
             self.put(.unshareable, at: fetch.variantKey, from: fetch)
         case .storable: self.put(.storable, at: fetch.variantKey, from: fetch)
+        case .notModified: self.put(.notModified, at: fetch.variantKey, from: fetch)
         case .complete, .unshareable, .failed, .abandoned: break
         }
         let other: CacheFetch? = self.shard(of: fetch.variantKey).state.withLock { shard in
@@ -118,8 +119,10 @@ package final class CacheStore: Sendable {
         self.inventory.withLock { inventory in
             self.shard(of: key).state.withLock { shard in
                 guard shard.slots[key]?.fetchedAt ?? 0 <= fetch.startedAt else { return }
-                if case .storable = content, shard.slots[key]?.outranksNotModified(at: fetch.startedAt) == true {
-                    return
+                switch content {
+                case .storable, .notModified:
+                    if shard.slots[key]?.outranksNotModified(at: fetch.startedAt) == true { return }
+                case .entry, .variants, .unshareable: break
                 }
                 // Removing the old key lets the table, the slot and the entry share one buffer.
                 let known: CacheSlot? = shard.slots.removeValue(forKey: key)

@@ -153,6 +153,18 @@ import Testing
         #expect(try site.respond().text.contains("own") == (seconds == 110))
     }
 
+    @Test(arguments: ["", "If-None-Match: \"1\"\r\n"], [0, 4])
+    func aBare304EndsWaitingOnlyForConditionalRequests(lines: String, waiters: Int) throws {
+        let site = try CachedSite(", cache: {ttl: {404: 1s}}")
+        try site.send("If-None-Match: \"1\"\r\n")
+        for _ in 0..<waiters { try site.send(lines) }
+        try site.respond("ETag: \"1\"\r\n", status: 304, body: "")
+        for _ in waiters..<4 { try site.send(lines) }
+        #expect(site.fetches == (lines.isEmpty ? 1 : 4))
+        try site.respond("Cache-Control: max-age=9\r\n")
+        #expect(try site.isHit())
+    }
+
     @Test func aHungFetchIsNoFailureYet() throws {
         let site = try CachedSite()
         try site.fill()

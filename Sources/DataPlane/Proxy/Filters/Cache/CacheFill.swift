@@ -81,9 +81,7 @@ final class CacheFill: ResponseObserver {
         let isFailure: Bool = StorageRules.isFailure(parsed.status)
         if parsed.status == 304, self.fetch.kind != .unchanged {
             if let expired = self.fetch.expired { return self.revalidate(expired.response, with: head, context) }
-            // Without the mark, clients that only poll would never fill the cache.
-            let isStorable: Bool = (try? self.terms(status: 200, head: head, context))?.freshness.isShareable == true
-            self.end(isStorable ? .storable : .unshareable, .status, context)
+            self.end(self.outcome(ofNotModified: head, context), .status, context)
             return nil
         }
         if isFailure, self.filter.store.fallback(for: self.fetch, now: now) != nil { return self.fail(context) }
@@ -185,6 +183,16 @@ final class CacheFill: ResponseObserver {
             now: context.worker.now,
             unixSeconds: Int(WallClock.unixSeconds)
         )
+    }
+
+    private func outcome(ofNotModified head: UnsafeRawBufferPointer, _ context: FilterContext) -> CacheFetch.Outcome {
+        do throws(CacheDetail) {
+            // Without the mark, clients that only poll would never fill the cache.
+            return try self.terms(status: 200, head: head, context).freshness.isShareable ? .storable : .unshareable
+        } catch {
+            let isConditional: Bool = self.responder.traits.hasValidators && !self.fetch.dropsValidators
+            return error == .noLifetime && isConditional ? .notModified : .unshareable
+        }
     }
 
     private func revalidate(_ old: CachedResponse, with update: UnsafeRawBufferPointer, _ context: FilterContext)

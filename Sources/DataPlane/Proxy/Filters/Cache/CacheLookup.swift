@@ -43,7 +43,14 @@ final class CacheLookup: FilterState {
             let watchedKey: PurgeKey? =
                 filter.cache.definitions.hasWatchedPools
                 ? context.poolName.flatMap(filter.cache.definitions.watchedKey) : nil
-            return store.lookUp(key, request: head, as: self.role(context), watchedKey: watchedKey, now: now)
+            return store.lookUp(
+                key,
+                request: head,
+                as: self.role(context),
+                hasValidators: self.traits.hasValidators,
+                watchedKey: watchedKey,
+                now: now
+            )
         }
         let responder: CacheResponder = CacheResponder(request: request, traits: self.traits)
         switch lookup {

@@ -47,7 +47,7 @@ final class FetchWait: @unchecked Sendable {
         case .unshareable?, .failed?: self.role = .fetcher
         // Only the few fetches that began before the request can end like this.
         case .complete(let entry)? where self.store.isPurged(entry, before: self.lastPurge): break
-        case .complete?, .storable?, .abandoned?:
+        case .complete?, .storable?, .notModified?, .abandoned?:
             self.fruitlessFetches += 1
             if self.fruitlessFetches >= Self.maxFruitlessFetches { self.role = .fetcher }
         }
