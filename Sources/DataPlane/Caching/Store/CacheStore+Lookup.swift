@@ -54,7 +54,15 @@ extension CacheStore {
                     return nil
                 default:
                     let passes: Bool = slot?.preventsWaiting(hasValidators: hasValidators, at: now) == true
-                    return self.miss(key, variantKey, slot, as: passes ? .passer : role, watchedKey, in: &shard, now: now)
+                    return self.miss(
+                        key,
+                        variantKey,
+                        slot,
+                        as: passes ? .passer : role,
+                        watchedKey,
+                        in: &shard,
+                        now: now
+                    )
                 }
             }
             if let lookup { return lookup }

@@ -7,7 +7,7 @@ import Routing
 /// Carries an exchange that has no client, and runs only for its ``ResponseObserver``.
 ///
 /// The worker's registry keeps its ``ClientConnection`` alive like any other, so `Exchange.connection` stays valid. It
-/// counts against no client limit, and appears neither in the access log nor among the requests.
+/// counts against no connection limit, and appears neither in the access log nor among the requests.
 final class BackgroundConnection: DiscardingConnection {
     static let maxPerLoop: Int = 128
     /// How often the observer is asked whether it still wants a response that makes no progress.
@@ -15,6 +15,8 @@ final class BackgroundConnection: DiscardingConnection {
 
     /// The address that the original client connected to, for PROXY headers.
     let destination: ProxyProtocolHeader.AddressAndPort?
+    /// Releases the concurrency slots of an unsafe request; a fetch serves all clients, and holds none.
+    fileprivate var slotReleases: [() -> Void] = []
 
     /// Opens a connection in a client's name; nil if the event loop has too many, or the node is stopping.
     fileprivate init?(replacing original: ClientConnection) {
@@ -32,7 +34,10 @@ final class BackgroundConnection: DiscardingConnection {
         self.scheduleCheck()
     }
 
-    override func didEnd() { self.client.worker.clients.backgroundCount -= 1 }
+    override func didEnd() {
+        while let release = self.slotReleases.popLast() { release() }
+        self.client.worker.clients.backgroundCount -= 1
+    }
 
     private func scheduleCheck() {
         _ = self.client.worker.eventLoop.assumeIsolated().scheduleTask(in: Self.checkInterval) {
@@ -51,8 +56,10 @@ extension Exchange {
     func moveToBackground(now: UInt64) -> Bool {
         let original: ClientConnection = self.connection
         guard !original.isBackground, self.attempt != nil, self.isWantedWithoutClient, let extras = self.extras,
-            let background = BackgroundConnection(replacing: original)?.client
+            let carrier = BackgroundConnection(replacing: original)
         else { return false }
+        let background: ClientConnection = carrier.client
+        if !self.method.isSafe { carrier.slotReleases = self.filterStates.activeStates.compactMap { $0.detachSlots() } }
         extras.releaseClientResources()
         self.recordEnd(.clientGone, extras, trace: self.finishSpan(.clientGone), now: now)
         original.moveExchange(to: background)

@@ -1,3 +1,4 @@
+import HTTPWire
 import NIOConcurrencyHelpers
 import NIOCore
 import Routing
@@ -21,6 +22,10 @@ final class HalfClosedClients: @unchecked Sendable {
 
         fileprivate func disconnect() {
             guard let client = self.client else { return }
+            // In the background, an unsafe request would keep the slot that another request has taken.
+            if let exchange = client.exchange, !exchange.method.isSafe {
+                exchange.extras?.responseObserver.take()?.onEnd(.clientGone, FilterContext(exchange))
+            }
             client.abort(.clientGone)
             guard let stream = client.stream else { return }
             stream.connection.closeNow()

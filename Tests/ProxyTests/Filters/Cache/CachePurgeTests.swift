@@ -78,6 +78,47 @@ import Testing
         #expect(try site.isHit() == (query == "?ajax"))
     }
 
+    /// Sends a POST that its client cancels, to a pool that uses groups, and returns the backend's connection.
+    private func cancelEdit(at site: CachedSite) throws -> FakeConnection {
+        try site.fill("Cache-Groups: \"a\"\r\n")
+        let editor = try site.send(to: "POST /save")
+        let backend = try site.reply()
+        editor.close()
+        site.harness.settle()
+        try #require(!backend.isClosed)
+        return backend
+    }
+
+    @Test(arguments: [429, 503], [false, true]) func aCancelledEditKeepsItsSlots(status: Int, responds: Bool) throws {
+        let site = try CachedSite(
+            status == 429 ? ", client_limit: {connections: 1}" : "",
+            listener: status == 503 ? "max_requests: 1" : ""
+        ) { $0.listeners[0].trustedProxies = [] }
+        let backend = try cancelEdit(at: site)
+        #expect(try site.send(to: "POST /save").text.hasPrefix("HTTP/1.1 \(status)"))
+        if responds { backend.send("HTTP/1.1 204 X\r\n\r\n") } else { site.harness.advanceTime(.seconds(11)) }
+        site.harness.settle()
+        #expect(try site.send(to: "POST /save").text.isEmpty && site.fetches == 1)
+    }
+
+    @Test func aCancelledEditGivesWayToAQueuedRequest() throws {
+        let site = try CachedSite { $0.pools[0].backends[0].maxConnections = 1 }
+        let backend = try cancelEdit(at: site)
+        try site.send(to: "GET /other")
+        site.harness.advanceTime(.milliseconds(1_200))
+        #expect(backend.isClosed && site.fetches == 1)
+    }
+
+    @Test func anEvictedEditEnds() throws {
+        let site = try CachedSite(listener: "max_requests: 1")
+        try site.fill("Cache-Groups: \"a\"\r\n")
+        let editor = try site.send(to: "POST /save")
+        let backend = try site.reply()
+        editor.finish()
+        try site.send(to: "POST /save")
+        #expect(backend.isClosed && site.fetches == 1)
+    }
+
     @Test(arguments: ["in time", "late", "no groups", "abort_on_close", "gRPC"])
     func aCancelledEditStillPurges(circumstance: String) throws {
         let site = try CachedSite(pool: ", abort_on_close: \(circumstance == "abort_on_close")")

@@ -8,15 +8,26 @@ import Testing
 final class CachedSite {
     let harness: ProxyHarness
 
-    init(_ route: String = "", pool: String = "", _ edit: (inout Configuration) -> Void = { _ in }) throws {
-        var configuration = try Self.configuration(route, pool: pool)
+    init(
+        _ route: String = "",
+        pool: String = "",
+        listener: String = "",
+        _ edit: (inout Configuration) -> Void = { _ in }
+    ) throws {
+        var configuration = try Self.configuration(route, pool: pool, listener: listener)
         edit(&configuration)
         harness = try ProxyHarness(configuration)
     }
 
     deinit { harness.end() }
 
-    static func configuration(_ route: String, pool: String = "", before: String = "", port: Int = 1) throws
+    static func configuration(
+        _ route: String,
+        pool: String = "",
+        listener: String = "",
+        before: String = "",
+        port: Int = 1
+    ) throws
         -> Configuration
     {
         let yaml = """
@@ -25,6 +36,7 @@ final class CachedSite {
                 address: "127.0.0.1:0"
                 cache: {ttl: 1s, stale_if_error: 1m}
                 trusted_proxies: [192.0.2.1]
+                \(listener)
                 routes: [\(before){match: {path: /edit}, pool: other, cache: off}, {pool: main\(route)}]
             pools:
               main: {backends: ["192.0.2.9:\(port)"], keepalive: 0, passive_health: off\(pool)}

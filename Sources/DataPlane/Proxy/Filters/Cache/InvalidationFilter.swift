@@ -53,10 +53,11 @@ private final class Invalidation: FilterState, ResponseObserver {
 
     /// An application commits a change even if its editor navigates away, and announces it only in the response.
     func outlivesClient(_ context: FilterContext) -> Bool {
-        guard context.worker.now < self.deadline, !context.hasUnreadBody, let pool = context.pool?.settings else {
+        guard context.worker.now < self.deadline, !context.hasUnreadBody, let pool = context.pool?.current else {
             return false
         }
-        return !pool.abortsOnClientHalfClose && self.cache?.hasSeenGroups(from: pool.name) == true
+        return !pool.settings.abortsOnClientHalfClose && pool.shared.queuedRequestCount == 0
+            && self.cache?.hasSeenGroups(from: pool.settings.name) == true
     }
 
     override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {

@@ -51,7 +51,16 @@ private final class AcquiredConcurrencySlots: FilterState {
     var clientSlots: [ClientConnectionSlot] = []
     var maxRequestsSemaphores: [NonBlockingSemaphore] = []
 
-    override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {
+    override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) { self.release() }
+
+    override func detachSlots() -> (() -> Void)? {
+        let holder: AcquiredConcurrencySlots = AcquiredConcurrencySlots()
+        swap(&holder.clientSlots, &self.clientSlots)
+        swap(&holder.maxRequestsSemaphores, &self.maxRequestsSemaphores)
+        return holder.release
+    }
+
+    private func release() {
         while let counter = self.maxRequestsSemaphores.popLast() { counter.release() }
         while let slot = self.clientSlots.popLast() { slot.release() }
     }

@@ -24,6 +24,9 @@ class FilterState {
         nil
     }
 
+    /// Gives up the slots that the request holds, and returns the function that releases them.
+    func detachSlots() -> (() -> Void)? { nil }
+
     /// Called exactly once when the request ends, also after an abort; it must clear the state for reuse.
     func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {}
 }
