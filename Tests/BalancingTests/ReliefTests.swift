@@ -10,8 +10,8 @@ import Testing
         weigher(sick: BackendOutcomes(successes: 100 - percent, errors: percent), change)
     }
 
-    /// Runs a pool of five for 6 s, in which the first backend fails from 2 s and the others change from 4 s.
-    private func weigher(sick: BackendOutcomes, _ change: Change) -> PoolWeigher {
+    /// Runs a pool of five, in which the first backend fails from 2 s and the others change for the last 2 s.
+    private func weigher(sick: BackendOutcomes, _ change: Change, seconds: Int = 14) -> PoolWeigher {
         var backends = (0..<5).map {
             BackendSelectionTable.Backend(name: "\($0)", weight: 1, isUsable: true, load: BackendLoad())
         }
@@ -20,10 +20,10 @@ import Testing
             now: .zero
         )
         weigher.rate(&backends)
-        for step in 1...60 {
+        for step in 1...10 * seconds {
             weigher.record(step > 20 ? sick : .init(successes: 100), ofBackend: 0, isLocal: true)
             var (outcomes, time) = (BackendOutcomes(), UInt64(80))
-            switch step > 40 ? change : .none {
+            switch step > 10 * (seconds - 2) ? change : .none {
             case .none: break
             case .delay(let milliseconds): time += milliseconds
             case .errors: outcomes.errors = 20
@@ -57,6 +57,11 @@ import Testing
         #expect(evidence.trafficReason == reason)
         #expect(abs(100 * evidence.failureRate - Double(percent)) < 1)
         #expect((weigher.histories[0].rating.failureFactor < 0.1) == [.probing, .partlyServing].contains(reason))
+    }
+
+    @Test func a_new_fault_has_a_lower_price() {
+        let weigher = weigher(sick: BackendOutcomes(errors: 100), .delay(milliseconds: 900), seconds: 6)
+        #expect(weigher.evidence(ofBackend: 0)?.trafficReason == .othersSlow)
     }
 
     @Test func only_a_short_deadline_lowers_the_price() {
