@@ -58,8 +58,10 @@ import Testing
         }
     }
 
-    @Test func requests_stay_until_the_backend_is_silent_for_an_interval() throws {
-        let pool = try Fixture("health_check: {path: /, interval: 2s}")
+    @Test(arguments: [("interval: 2s", true), ("interval: 500ms, unhealthy_threshold: 2", false)])
+    func requests_stay_until_the_backend_is_silent(keys: String, failsQuickly: Bool) throws {
+        let pool = try Fixture("health_check: {path: /, \(keys)}")
+        pool.supervisor.backends[0].didFailCheckQuickly = failsQuickly
         pool.respond(thenWait: 100)
         pool.markDown()
         for _ in 0..<2 {

@@ -176,6 +176,7 @@ extension PoolSupervisor {
         checker.measuresRoundTrip = self.zoneMap != nil
         if outcome.failure == nil { self.backends[backend].checkPassed(atTrafficAddress: checker.target == nil) }
         self.backends[backend].healthCheckEnded(timeoutPhase: checker.lastTimeoutPhase, now: now)
+        self.backends[backend].didFailCheckQuickly = outcome.failure != nil && outcome.failure != .timeout
         self.backends[backend].didRejectCheck = checker.wasRejected
         let reason = outcome.failure?.message(detail: checker.failureReason)
         if let reason { self.backends[backend].downCauses.updateCheckFailure(reason) }

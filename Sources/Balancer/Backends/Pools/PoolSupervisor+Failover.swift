@@ -5,6 +5,9 @@ import Base
 ///
 /// Resending the requests of a busy backend doubles their cost, which makes the next backend miss its checks.
 extension PoolSupervisor {
+    /// How long a busy backend may send this node nothing, because it serves the other nodes in between.
+    private static let busyGap: Duration = .seconds(5)
+
     /// The backends that keep their pending requests although they are down.
     var respondingBackends: Set<Int> { Set(self.backends.indices.filter { self.backends[$0].silentAt != nil }) }
 
@@ -25,7 +28,9 @@ extension PoolSupervisor {
             let check = self.sharedPool.configuration.healthCheck
         else { return nil }
         // A frozen backend has been silent for all the timeouts that marked it down, so its requests do not wait.
-        return .nanoseconds(self.backends[index].respondedAt)
-            + min(check.interval, check.timeout * check.unhealthyThreshold)
+        let timeouts: Duration = check.timeout * check.unhealthyThreshold
+        let limit: Duration =
+            self.backends[index].didFailCheckQuickly ? check.interval : max(check.interval, Self.busyGap)
+        return .nanoseconds(self.backends[index].respondedAt) + min(timeouts, limit)
     }
 }

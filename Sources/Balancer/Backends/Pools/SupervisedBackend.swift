@@ -23,6 +23,8 @@ package struct SupervisedBackend: Sendable {
     @Boxed package var lastPassedCheckAt: Duration?
     /// Whether the backend responded to its last local health check, but with an unexpected status or content.
     var didRejectCheck: Bool = false
+    /// Whether the last local health check failed before its timeout.
+    var didFailCheckQuickly: Bool = false
     package var downCauses = BackendDownReasons()
     package var overrides = BackendOverrides()
     /// The passive health check's ejection state; nil until the backend first reaches the failure threshold.
