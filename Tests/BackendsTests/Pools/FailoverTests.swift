@@ -84,4 +84,23 @@ import Testing
         pool.markDown()
         #expect(pool.failover == .all)
     }
+
+    @Test(arguments: [BackendFailure.status(503), .timeout])
+    func a_backend_with_slow_checks_is_tried_again_after_error_statuses(failure: BackendFailure) throws {
+        let pool = try Fixture("health_check: {path: /}")
+        pool.markDown()
+        var backend = pool.supervisor.backends[0]
+        let (streak, rules) = (backend.sharedState.failureStreak, pool.supervisor.backendList.passiveHealthRules)
+        func isUsableAfterCheck() -> Bool {
+            backend.healthCheckEnded(timeoutPhase: .response, now: pool.supervisor.now())
+            return backend.isUsableAsLastResort
+        }
+        streak.recordSuccess()
+        #expect(isUsableAfterCheck())
+        for request: UInt64 in 1...8 {
+            _ = rules?.count(failure, in: streak, fingerprint: request &* 0x9E37_79B9_7F4A_7C15, now: .seconds(request))
+        }
+        backend.lastFailure = failure
+        #expect((0..<4).map { _ in isUsableAfterCheck() } == [false, false, failure != .timeout, false])
+    }
 }

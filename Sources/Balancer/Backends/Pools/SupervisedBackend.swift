@@ -228,18 +228,24 @@ extension SupervisedBackend {
 
     /// Whether the backend is overloaded rather than down: its health checks time out while requests still succeed.
     ///
-    /// A backend that keeps responding with error statuses does not qualify.
+    /// Error statuses disqualify it only for the detector's backoff, since only a request can show that they have ended.
     private var isOverloaded: Bool {
-        self.overloadDetector.isOverloaded
-            && self.sharedState.failureStreak.count < BackendOverloadDetector.maxConsecutiveFailures
+        self.overloadDetector.isOverloaded && (!self.keepsFailing || self.keepsSendingErrors)
     }
+
+    private var keepsFailing: Bool {
+        self.sharedState.failureStreak.count >= BackendOverloadDetector.maxConsecutiveFailures
+    }
+
+    private var keepsSendingErrors: Bool { self.keepsFailing && self.lastFailure?.ejectionCause == .statuses }
 
     /// Updates overload detection with a finished health check and the request outcomes since the previous check.
     mutating func healthCheckEnded(timeoutPhase: BackendOverloadDetector.CheckTimeoutPhase?, now: Duration) {
         self.recordRequestSuccesses(now: now)
+        let errors: Int = self.keepsSendingErrors ? self.sharedState.failureStreak.count : 0
         self.overloadDetector.healthCheckEnded(
             timedOutIn: timeoutPhase,
-            failedRequests: self.sharedState.takeFailedRequestCount()
+            failedRequests: self.sharedState.takeFailedRequestCount() + errors
         )
     }
 
