@@ -97,6 +97,18 @@ struct ClusterProblemTests {
         #expect(lines(up) == ["error: lb-2 rejected requests"])
     }
 
+    @Test("a node's backend failures are listed, unless their pool has an error")
+    func backendFailuresOfOneNode() {
+        var other = NodeReport()
+        other.problems = [NodeProblem(.error, .requestsFailing, "failed requests", pool: "api")]
+        var (few, many) = (overview(failures: 12), overview(failures: 300))
+        few.report.add(other, fromMember: "lb-2")
+        many.report.add(other, fromMember: "lb-2")
+        #expect(lines(few) == ["error: lb-2 failed requests in api"])
+        #expect(few.findProblems().map(\.pool) == ["api"])
+        #expect(lines(many) == ["error: 50% of the requests to api fail, most of them at b0"])
+    }
+
     @Test("only a failing pool states its missing capacity", arguments: [UInt64(0), 300])
     func missingCapacity(failures: UInt64) throws {
         var overview = overview([.up, .draining, .draining, .up, .draining], failures: failures)

@@ -66,6 +66,15 @@ import Testing
         #expect(node.step() == [])
     }
 
+    @Test func backend_failures_add_up_and_name_their_main_reason() {
+        var node = SampledNode()
+        #expect(node.step(requests: 1_000, ["response_timeout": 40, "connect_timeout": 9]) == [])
+        let problems = node.step(requests: 1_000, ["response_timeout": 40, "connect_timeout": 10])
+        #expect(problems == ["failed 5% of its requests: mostly response_timeout"])
+        #expect(node.meter.problems.map(\.pool) == ["api"])
+        #expect(node.step(requests: 1_000) == [])
+    }
+
     @Test func causes_add_up() {
         var node = SampledNode()
         #expect(node.step(requests: 100, ["request_limit": 3, "auth_unavailable": 3]).count == 2)

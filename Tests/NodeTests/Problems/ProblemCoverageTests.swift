@@ -10,8 +10,6 @@ import Testing
 @Suite struct ProblemCoverageTests {
     private enum Coverage {
         case node(ClusterProblem.Kind)
-        /// The backend failed, so the pool's failure rate shows it.
-        case pool
         case exempt(String)
     }
 
@@ -23,7 +21,7 @@ import Testing
         case .connectionRefused, .connectionTerminated, .connectTimeout, .responseTimeout, .responseStalled,
             .responseIncomplete, .invalidResponse, .backendUnreachable, .tlsProtocolError, .tlsCertificateError,
             .tlsAlertReceived:
-            .pool
+            .node(.requestsFailing)
         case .malformedRequest, .malformedBody, .headTooLarge, .targetTooLong, .bodyTooLarge, .headTimeout,
             .bodyTimeout, .notImplemented, .versionNotSupported, .clientGone, .clientStalled, .malformedProxyHeader,
             .idleTimeout, .misdirected, .noRoute:
@@ -46,7 +44,6 @@ import Testing
         meter.add(counts, at: .seconds(5))
         switch coverage(of: reason) {
         case .node(let kind): #expect(meter.problems.map(\.kind) == [kind.rawValue])
-        case .pool: #expect(meter.problems.isEmpty && reason.isBackendFailure)
         case .exempt(let why): #expect(meter.problems.isEmpty && !reason.isBackendFailure, "\(why)")
         }
     }

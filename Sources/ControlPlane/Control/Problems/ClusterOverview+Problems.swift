@@ -39,14 +39,17 @@ extension ClusterOverview {
         report.problems.compactMap { (problem: NodeProblem) -> ClusterProblem? in
             guard problem.kind != ClusterProblem.Kind.backendList.rawValue else { return nil }
             let pool: PoolReport? = problem.pool.flatMap { name in report.pools.first { $0.name == name } }
-            let parts: [Part] = [Part(problem.member, subject: "nodes"), " \(problem.text)"]
+            var parts: [Part] = [Part(problem.member, subject: "nodes"), " \(problem.text)"]
+            let isBackendFailure: Bool = problem.kind == ClusterProblem.Kind.requestsFailing.rawValue
+            if isBackendFailure, let name = problem.pool { parts += [" in ", Part(name, subject: "pools", name)] }
             guard let pool else { return ClusterProblem(problem, parts) }
             // A TCP or UDP pool has no failure rate that counts rejected clients, so it may have no error itself.
             guard pool.healthProblem(isNoNodeReady: false)?.level == .error else {
                 return ClusterProblem(problem, parts + pool.missingCapacityClause)
             }
-            // The error of a pool that is down already explains why every node rejects its requests.
-            return pool.backends.isEmpty || pool.hasOnlyUnusableBackends ? nil : ClusterProblem(problem, parts)
+            // The pool's error already explains its backends' failures and, if it is down, every node's rejections.
+            let isExplained: Bool = isBackendFailure || pool.backends.isEmpty || pool.hasOnlyUnusableBackends
+            return isExplained ? nil : ClusterProblem(problem, parts)
         }
     }
 

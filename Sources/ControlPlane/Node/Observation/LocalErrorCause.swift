@@ -3,7 +3,7 @@ import Routing
 
 /// A way in which Apus itself fails clients.
 ///
-/// Client errors, bans, rate limits, access rules and the failures of backends are none.
+/// Client errors, bans, rate limits, access rules and the error responses of backends are none.
 enum LocalErrorCause: Int, Sendable, CaseIterable {
     case connectionLimit
     case handshakeLimit
@@ -16,6 +16,8 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
     case authUnavailable
     case proxyLoop
     case internalError
+    /// The node got no valid response from a backend, possibly because of its own network or settings.
+    case backendFailure
 
     /// The causes by the names under which reports count their reasons.
     static let byReasonName: [String: LocalErrorCause] = LocalResponseReason.allCases.reduce(into: [:]) {
@@ -33,6 +35,7 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
         case .authUnavailable: self = .authUnavailable
         case .proxyLoopDetected: self = .proxyLoop
         case .internalError: self = .internalError
+        case _ where reason.isBackendFailure: self = .backendFailure
         default: return nil
         }
     }
@@ -43,6 +46,7 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
             .backendsFull:
             .overloaded
         case .noBackend, .authUnavailable, .proxyLoop, .internalError: .localErrors
+        case .backendFailure: .requestsFailing
         }
     }
 
@@ -55,9 +59,9 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
     }
 
     /// Whether the cause lies in the pool that the requests were routed to.
-    var concernsPool: Bool { self == .backendsFull || self == .noBackend }
+    var concernsPool: Bool { self == .backendsFull || self == .noBackend || self == .backendFailure }
 
-    func explanation(pool: String?, isLimitedByMemory: Bool) -> String {
+    func explanation(pool: String?, reason: String?, isLimitedByMemory: Bool) -> String {
         switch self {
         case .connectionLimit: isLimitedByMemory ? "it was short of memory" : "it was at node.max_connections"
         case .handshakeLimit: "it was at the limit of concurrent TLS handshakes"
@@ -70,6 +74,7 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
         case .authUnavailable: "the forward_auth service, JWKS source or OIDC provider was unavailable"
         case .proxyLoop: "requests looped back to it"
         case .internalError: "it had internal errors"
+        case .backendFailure: "mostly \(reason ?? "backend failures")"
         }
     }
 }

@@ -13,6 +13,7 @@ struct LocalErrorMeter: Sendable {
     fileprivate struct Source: Hashable, Sendable {
         var cause: LocalErrorCause
         var pool: String?
+        var reason: String?
     }
 
     /// A node's counters, either since startup or within a window.
@@ -67,11 +68,17 @@ struct LocalErrorMeter: Sendable {
         // Several causes may reach the threshold only together.
         if causes.isEmpty, isProblem(ongoing) { causes = ongoing }
         return causes.map { (cause: LocalErrorCause) -> NodeProblem in
-            let pool: String? = recent.mostAffectedPool(by: cause)
+            let source: Source? = recent.mainSource(of: cause)
+            let pool: String? = cause.concernsPool ? source?.pool : nil
+            let verb: String = cause == .backendFailure ? "failed" : "rejected"
             let percent: Int = max(1, Int((100 * share(of: [cause])).rounded()))
             let clients: String = cause.rejectsConnections ? "new connections" : "requests"
-            let reason: String = cause.explanation(pool: pool, isLimitedByMemory: window.isLimitedByMemory)
-            return NodeProblem(.error, cause.kind, "rejected \(percent)% of its \(clients): \(reason)", pool: pool)
+            let reason: String = cause.explanation(
+                pool: pool,
+                reason: source?.reason,
+                isLimitedByMemory: window.isLimitedByMemory
+            )
+            return NodeProblem(.error, cause.kind, "\(verb) \(percent)% of its \(clients): \(reason)", pool: pool)
         }
     }
 }
@@ -99,12 +106,14 @@ extension LocalErrorMeter.Counts {
 
     private mutating func add(_ errorsByReason: [String: Int], pool: String?) {
         for (name, count) in errorsByReason {
-            if let cause = LocalErrorCause.byReasonName[name] { self.add(count, of: cause, pool: pool) }
+            if let cause = LocalErrorCause.byReasonName[name] { self.add(count, of: cause, pool: pool, reason: name) }
         }
     }
 
-    private mutating func add(_ count: Int, of cause: LocalErrorCause, pool: String? = nil) {
-        if count > 0 { self.errors[LocalErrorMeter.Source(cause: cause, pool: pool), default: 0] += count }
+    private mutating func add(_ count: Int, of cause: LocalErrorCause, pool: String? = nil, reason: String? = nil) {
+        if count > 0 {
+            self.errors[LocalErrorMeter.Source(cause: cause, pool: pool, reason: reason), default: 0] += count
+        }
     }
 
     fileprivate func increase(since earlier: Self) -> Self {
@@ -140,8 +149,7 @@ extension LocalErrorMeter.Counts {
         return share
     }
 
-    fileprivate func mostAffectedPool(by cause: LocalErrorCause) -> String? {
-        guard cause.concernsPool else { return nil }
-        return self.errors.filter { $0.key.cause == cause }.max { $0.value < $1.value }?.key.pool
+    fileprivate func mainSource(of cause: LocalErrorCause) -> LocalErrorMeter.Source? {
+        self.errors.filter { $0.key.cause == cause }.max { $0.value < $1.value }?.key
     }
 }
