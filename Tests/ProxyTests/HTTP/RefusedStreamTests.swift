@@ -34,6 +34,26 @@ import Testing
         #expect(client.text.hasPrefix("HTTP/1.1 204 "))
     }
 
+    @Test(arguments: [true, false])
+    func a_retried_refusal_is_a_failure_unless_the_connection_is_closing(isGoAway: Bool) throws {
+        let node = try StickyNode(Self.hash, ports: [1])
+        try node.send(nil)
+        _ = try self.serve(node) { if isGoAway { self.refuse($0) } else { $0.reset(1, code: 7) } }
+        #expect(node.harness.pool.backends[0].counts.failures == (isGoAway ? 0 : 1))
+    }
+
+    @Test(arguments: [UInt8(1), 2, 3], ["", ", retries: off"])
+    func a_refusal_at_the_stream_limit_is_no_failure(limit: UInt8, retries: String) throws {
+        let node = try StickyNode(Self.hash + retries, ports: [1])
+        for _ in 0..<2 { try node.send(nil) }
+        let maxConcurrentStreamsFrame: [UInt8] = [0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, limit]
+        _ = try self.serve(node) { backend in
+            backend.wire.send(maxConcurrentStreamsFrame)
+            backend.reset(3, code: 7)
+        }
+        #expect(node.harness.pool.backends[0].counts.failures == (limit > 2 ? 1 : 0))
+    }
+
     @Test(arguments: [[1], [1, 2]])
     func the_last_backend_gets_the_request_again(ports: [Int]) throws {
         let node = try StickyNode(Self.hash, ports: ports)

@@ -91,6 +91,9 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
     /// Whether new streams may start, subject to capacity.
     var acceptsStreams: Bool { self.stateMachine.state == .open }
 
+    /// The number of open and pending streams.
+    var streamCount: Int { self.stateMachine.streamCount }
+
     var isClosed: Bool { self.stateMachine.state == .closed }
 
     /// Queues a stream request.

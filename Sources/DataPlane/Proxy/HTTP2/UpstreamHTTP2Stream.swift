@@ -10,6 +10,8 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
     private static let endStreamTimeout = TimeAmount.seconds(5)
 
     private let connection: UpstreamHTTP2Connection
+    /// The number of streams on the connection when this one opened, including itself.
+    private let initialStreamCount: Int
     override var roundTrip: Int? { self.connection.transport?.roundTrip }
     override var isUnfitForReuse: Bool {
         self.connection.isClosed || self.connection.session.hasReceivedGoAway
@@ -18,6 +20,7 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
 
     init(connection: UpstreamHTTP2Connection) {
         self.connection = connection
+        self.initialStreamCount = connection.streamCount
         super.init(connection.session.makeStream(), of: connection)
         self.stream.delegate = self
     }
@@ -96,10 +99,21 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
     /// The error of a stream that the backend ended with RST_STREAM or GOAWAY.
     private var resetError: any Error {
         guard self.stream.closeErrorCode == .refusedStream else { return HTTP2BackendError.reset }
+        guard self.connection.session.hasReceivedGoAway else {
+            // The backend may still count a stream that has just ended, so the last free slot is at the limit too.
+            let limit: Int = self.connection.session.peerMaxConcurrentStreams ?? .max
+            return StreamRefusedError(isAtStreamLimit: self.initialStreamCount >= max(2, limit))
+        }
         // A backend that refuses even the first stream of a connection would do the same on the next connection.
         guard self.connection.session.peerLastStreamID ?? 0 > 0, (self.stream as? HTTP2Stream)?.id != 1 else {
             return HTTP2BackendError.refused
         }
         return ConnectionRetiredError()
     }
+}
+
+/// The backend sent REFUSED_STREAM on a connection that it is not closing.
+struct StreamRefusedError: Error {
+    /// Whether other streams had used up the backend's advertised limit, in which case it has not failed.
+    let isAtStreamLimit: Bool
 }

@@ -91,7 +91,9 @@ enum Tunnel {
     /// Returns the failure reason, or nil for a clean close.
     static func backendClosed(of exchange: Exchange, error: (any Error)?) -> LocalResponseReason? {
         // After the backend's half-close, a close or reset is not a failure.
-        let isBroken = (error is IOError || error is HTTP2BackendError) && exchange.stateMachine.response == .tunnel
+        let isBroken =
+            (error is IOError || error is HTTP2BackendError || error is StreamRefusedError)
+            && exchange.stateMachine.response == .tunnel
         if isBroken { exchange.connection.stream?.markTunnelBackendFailed() }
         return isBroken ? .connectionTerminated : nil
     }
