@@ -107,4 +107,13 @@ import Testing
                 && stage.served == ["good"]
         )
     }
+
+    @Test func progress_says_when_the_observation_is_extended() throws {
+        var stage = RolloutSimulation(traffic: .init(rate: 1), seed: 1)
+        try stage.begin("new")
+        for text in [": 60 of 60 s,", ": 61 s (extended from 60 s),"] {
+            stage.run { $0.nodes.values.contains { $0.machine.progressDescription?.contains(text) == true } }
+            #expect(stage.current?.state == .running)
+        }
+    }
 }

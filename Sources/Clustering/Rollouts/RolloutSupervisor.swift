@@ -248,7 +248,10 @@ struct RolloutSupervisor {
         }
         guard isLast else {
             let wanted = lacksRequests ? " of \(rollout.options.minCanaryRequests)" : ""
-            return .wait("watching \(hosts): \(elapsed / 1_000) of \(time / 1_000) s, \(requests)\(wanted) requests")
+            let (seconds, planned): (UInt64, UInt64) = (elapsed / 1_000, time / 1_000)
+            let duration: String =
+                seconds > planned ? "\(seconds) s (extended from \(planned) s)" : "\(seconds) of \(planned) s"
+            return .wait("watching \(hosts): \(duration), \(requests)\(wanted) requests")
         }
         let remedy = "send more traffic, or lower --requests"
         return lacksRequests
