@@ -48,6 +48,36 @@ import Testing
         #expect(found.contains("took more than"))
     }
 
+    @Test(arguments: [0, 1_000])
+    func a_repaired_site_may_have_ordinary_rejections(slow: Int) {
+        #expect(findings(before: traffic(failed: 1_000), canary: traffic(slow: slow, rejected: 200)) == "")
+    }
+
+    @Test(arguments: [0, 300])
+    func requests_that_used_to_be_rejected_are_no_slowdown(rejected: Int) {
+        #expect(findings(before: traffic(rejected: 1_000), canary: traffic(slow: 1_000, rejected: rejected)) == "")
+    }
+
+    @Test(arguments: [(1_000, 700), (300, 300), (50, 200)])
+    func rejections_beyond_the_repair_are_found(failed: Int, rejected: Int) {
+        let found = findings(before: traffic(failed: failed), canary: traffic(rejected: rejected))
+        #expect(found.contains("were refused") && found.contains("--allow-response-change"))
+    }
+
+    @Test(arguments: [0, 300])
+    func ordinary_rejections_do_not_hide_a_slowdown(rejected: Int) {
+        let found = findings(before: traffic(rejected: 300), canary: traffic(slow: 550 - rejected, rejected: rejected))
+        #expect(found.contains("took more than") && found.contains("--watch 0s"))
+    }
+
+    @Test(arguments: [(800, 0), (0, 800)])
+    func redirects_and_local_responses_are_no_repair(redirects: Int, local: Int) {
+        var canary = traffic(slow: 1_000, rejected: 200)
+        (canary.redirects, canary.localResponses) = (redirects, local)
+        #expect(findings(before: traffic(failed: 1_000), canary: canary).contains("were refused"))
+        #expect(findings(before: traffic(rejected: 1_000), canary: canary).contains("took more than"))
+    }
+
     @Test func more_failures_and_rejections_are_found() {
         #expect(findings(before: traffic(failed: 330), canary: traffic(failed: 700)).contains("requests failed"))
         #expect(findings(before: traffic(failed: 1_000), canary: traffic(rejected: 1_000)).contains("were refused"))

@@ -16,6 +16,8 @@ struct CanaryAnalysis {
         ///
         /// Further hits stand for the baseline's fast misses, or turning a cache on would leave only the slow ones.
         var excludedHitShare: Double = 0
+        /// The option of `apus rollout` that lets an intended increase through.
+        var option: String?
         let count: (RequestOutcomeCounts) -> Int
 
         /// The number of requests among which the metric counts.
@@ -28,7 +30,7 @@ struct CanaryAnalysis {
     /// The minimum number of observation intervals needed to pass or fail the canary.
     private static let minTimeSlicesForVerdict = 4
     /// The fewest requests that make a baseline.
-    private static let minBaselineRequests: Int = 50
+    static let minBaselineRequests: Int = 50
     /// The canary fails after this many consecutive time slices with backends down or an unhealthy node.
     private static let maxUnhealthyTimeSlices = 3
     /// The thresholds for a canary's count of bad requests, in standard deviations above the tolerated count.
@@ -119,11 +121,17 @@ struct CanaryAnalysis {
         let before = (own: baselineOutcomes(ofCanaries: true), others: baselineOutcomes(ofCanaries: false))
         let now = (own: canaryOutcomes, others: controlOutcomesByHost.values.reduce(RequestOutcomeCounts(), +))
         let allowsChange = flags.contains(.allowsResponseChange)
+        let repair: OutageRepair = OutageRepair(canary: now.own, baselines: [before.own, now.others])
         var signals: [CanaryMetric] = [
             CanaryMetric(label: "failed", toleratedIncrease: 0.005, needsControlGroup: false) {
                 allowsChange ? max(0, $0.failures - $0.configuredFailures) : $0.failures
             },
-            CanaryMetric(label: "were refused", toleratedIncrease: 0.02, needsControlGroup: true) {
+            CanaryMetric(
+                label: "were refused",
+                toleratedIncrease: 0.02 + repair.excusedRejections,
+                needsControlGroup: true,
+                option: "--allow-response-change"
+            ) {
                 allowsChange ? 0 : $0.clientErrors
             },
         ]
@@ -136,8 +144,10 @@ struct CanaryAnalysis {
             func rate(_ all: RequestOutcomeCounts) -> String {
                 metric.total(all) == 0 ? "no requests" : Self.formatPercent(Self.rate(of: metric, in: all))
             }
+            let advice: String = metric.option.map { "; if this is intended, use \($0)" } ?? ""
             return "\(metric.count(now.own)) of \(metric.total(now.own)) requests \(metric.label), \(rate(now.own)); "
                 + "on other hosts \(rate(now.others)), and before the rollout \(rate(before.own))"
+                + advice
         }
         let reasons = now.own.errorCountsByReason.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(4)
         if !found.isEmpty, !reasons.isEmpty {
@@ -238,7 +248,7 @@ struct CanaryAnalysis {
 
     /// The metric that counts requests slower than both twice the baseline's p90 and 25 ms.
     ///
-    /// Failures are often instant, so the requests that the canary no longer fails may be slow too. Cache hits do not
+    /// Errors are often instant, so the requests that the canary has repaired may be slow too. Cache hits do not
     /// count if all nodes report them. Nil if they leave too few requests for a comparison.
     private func slowRequestMetric(before: RequestOutcomeCounts, others: RequestOutcomeCounts) -> CanaryMetric? {
         let excludesHits: Bool =
@@ -249,8 +259,12 @@ struct CanaryAnalysis {
         let measured: (RequestOutcomeCounts) -> RequestOutcomeCounts = { excludesHits ? $0.withoutHits : $0 }
         let baselines: [RequestOutcomeCounts] = [before, others].map(measured)
         let hitShare: Double = excludesHits ? Double(reference.hits) / Double(reference.requests) : 0
-        let excused: Double =
-            Self.repairedShare(of: measured(canaryOutcomes), relativeTo: baselines) + coldShare(usualHitShare: hitShare)
+        // Hits can be 4xx responses or redirects, so only failures can be counted among the misses alone.
+        let repaired: Double = max(
+            OutageRepair(canary: measured(canaryOutcomes), baselines: baselines).endedFailures,
+            OutageRepair(canary: canaryOutcomes, baselines: [before, others]).restoredTraffic
+        )
+        let excused: Double = repaired + coldShare(usualHitShare: hitShare)
         let baseline = baselines.map { control -> Int in
             var rest = control.durationBucketCounts.reduce(0, +) * 9 / 10
             return control.durationBucketCounts.firstIndex { count in
@@ -264,7 +278,8 @@ struct CanaryAnalysis {
             label: "took more than \(TrafficStats.durationBucketBounds[bound] / 1_000) ms",
             toleratedIncrease: 0.1 + excused,
             needsControlGroup: true,
-            excludedHitShare: hitShare
+            excludedHitShare: hitShare,
+            option: "--watch 0s"
         ) {
             measured($0).durationBucketCounts.dropFirst(bound + 1).reduce(0, +)
         }
@@ -274,20 +289,6 @@ struct CanaryAnalysis {
     private func coldShare(usualHitShare: Double) -> Double {
         let usualHits: Double = Double(canaryOutcomes.requests) * usualHitShare
         return max(0, usualHits - Double(canaryOutcomes.hits)) / Double(max(1, canaryOutcomes.withoutHits.requests))
-    }
-
-    /// Returns by how much the canary's share of failures is below that of every baseline.
-    ///
-    /// A baseline without the outage shows the usual latency, so it leaves nothing to excuse.
-    private static func repairedShare(of canary: RequestOutcomeCounts, relativeTo baselines: [RequestOutcomeCounts])
-        -> Double
-    {
-        func failureShare(_ outcomes: RequestOutcomeCounts) -> Double {
-            min(1, Double(outcomes.failures) / Double(max(1, outcomes.requests)))
-        }
-        let shares: [Double] = baselines.filter { $0.requests >= minBaselineRequests }.map(failureShare)
-        let usual: Double = shares.min() ?? failureShare(baselines.reduce(RequestOutcomeCounts(), +))
-        return max(0, usual - failureShare(canary))
     }
 
     private static func rate(of metric: CanaryMetric, in outcomes: RequestOutcomeCounts) -> Double {
