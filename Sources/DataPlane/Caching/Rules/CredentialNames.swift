@@ -35,7 +35,7 @@ enum CredentialNames {
         text.reserveCapacity(512)
         names.reserveCapacity(32)
         func endName() { names.append((names.last?.upperBound ?? 0)..<text.count) }
-        for line in HeaderLines(request) {
+        for line in HeaderLines(request) where !self.isRoutine(line.knownHeader) {
             if line.isNamed("cookie") {
                 var cookies: CookiePairs = CookiePairs(line.value)
                 // Some applications empty a cookie at logout, which then differs from one with a value.
@@ -49,11 +49,19 @@ enum CredentialNames {
                 endName()
             }
         }
-        key += "\ncredential names".utf8
+        key += UnsafeRawBufferPointer("\ncredential names")
         names.sort { text[$0].lexicographicallyPrecedes(text[$1]) }
         for name in names {
             key.append(UInt8(ascii: "\n"))
             key += text[name]
+        }
+    }
+
+    /// Whether a header is in nearly every forwarded request, so that searching its name would only cost time.
+    static func isRoutine(_ header: KnownHeader) -> Bool {
+        switch header {
+        case .host, .xForwardedFor, .xForwardedHost, .xForwardedProto, .xForwardedPort, .xRealIP, .cdnLoop: true
+        default: false
         }
     }
 

@@ -72,7 +72,7 @@ package final class RequestRules: Sendable {
                 if !self.unkeyedNames.contains(line.name) { key += UnsafeRawBufferPointer(rebasing: head[line.range]) }
             case .forwarded where !self.replacedNames.contains(line.name): ForwardedSite.append(line.value, to: &key)
             case let known:
-                let isRoutine: Bool = known == .xForwardedFor || known == .xRealIP || known == .cdnLoop
+                let isRoutine: Bool = CredentialNames.isRoutine(known)
                 let isKeyed: Bool = !isRoutine && self.read(line, into: &traits) || self.keyedNames.contains(line.name)
                 guard isKeyed, !self.unkeyedNames.contains(line.name) else { continue }
                 // HTTP/2 and HTTP/3 clients send the same names in lower case.
