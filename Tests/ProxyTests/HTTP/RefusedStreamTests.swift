@@ -35,7 +35,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func a_retried_refusal_is_a_failure_unless_the_connection_is_closing(isGoAway: Bool) throws {
+    func a_refused_stream_is_a_failure_unless_the_connection_is_closing(isGoAway: Bool) throws {
         let node = try StickyNode(Self.hash, ports: [1])
         try node.send(nil)
         _ = try self.serve(node) { if isGoAway { self.refuse($0) } else { $0.reset(1, code: 7) } }
@@ -43,7 +43,7 @@ import Testing
     }
 
     @Test(arguments: [UInt8(1), 2, 3], ["", ", retries: off"])
-    func a_refusal_at_the_stream_limit_is_no_failure(limit: UInt8, retries: String) throws {
+    func a_stream_refused_at_the_limit_is_no_failure(limit: UInt8, retries: String) throws {
         let node = try StickyNode(Self.hash + retries, ports: [1])
         for _ in 0..<2 { try node.send(nil) }
         let maxConcurrentStreamsFrame: [UInt8] = [0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, limit]

@@ -16,7 +16,7 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
     case authUnavailable
     case proxyLoop
     case internalError
-    /// The node got no valid response from a backend, possibly because of its own network or settings.
+    /// The node got no valid response from a backend, possibly because of the node's network or settings.
     case backendFailure
 
     /// The causes by the names under which reports count their reasons.

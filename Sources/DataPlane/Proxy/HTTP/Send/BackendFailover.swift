@@ -55,8 +55,8 @@ enum BackendFailover {
             return self.backendFailed(exchange, .responseIncomplete)
         }
         if error is ConnectionRetiredError { return self.attemptFailed(exchange, .retired, pool: pool, now: now) }
-        if let refusal = error as? StreamRefusedError {
-            return self.attemptFailed(exchange, .refused, refusal: refusal, pool: pool, now: now)
+        if let refused = error as? StreamRefusedError {
+            return self.attemptFailed(exchange, .refused, refused: refused, pool: pool, now: now)
         }
         if let failure = error as? HTTP2BackendError {
             return self.streamFailed(exchange, failure, pool: pool, now: now)
@@ -96,17 +96,17 @@ enum BackendFailover {
 
     /// Handles an attempt that failed before any response bytes, retrying if the state machine allows.
     ///
-    /// `reason` overrides the failure's reason with a more precise one. A `refusal` below the stream limit counts
+    /// `reason` overrides the failure's reason with a more precise one. A stream `refused` below the limit counts
     /// against the backend even if the request is retried.
     static func attemptFailed(
         _ exchange: Exchange,
         _ failure: ExchangeStateMachine.AttemptFailure,
         because reason: LocalResponseReason? = nil,
-        refusal: StreamRefusedError? = nil,
+        refused: StreamRefusedError? = nil,
         pool: PerLoopPoolState,
         now: UInt64
     ) -> Step {
-        let cause: BackendFailure? = refusal?.isAtStreamLimit == true ? nil : failure.backendFailure
+        let cause: BackendFailure? = refused?.isAtStreamLimit == true ? nil : failure.backendFailure
         let isStale = exchange.stateMachine.isStaleConnectionFailure(failure)
         if RequestHedging.fallBackToEarlierAttempt(exchange, after: cause, mayRetrySameBackend: isStale, now: now) {
             return .wait
@@ -125,7 +125,7 @@ enum BackendFailover {
         let isKnown =
             exchange.extras?.queuedRequest?.recoveryWait != nil
             && exchange.stateMachine.canWaitForBackendRecovery
-        if action != .retryOnNewConnection || refusal != nil, !isKnown, let cause {
+        if action != .retryOnNewConnection || refused != nil, !isKnown, let cause {
             pool.recordFailure(cause, backend: failed, of: exchange)
         }
         switch action {
