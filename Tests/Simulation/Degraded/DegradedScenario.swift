@@ -110,8 +110,17 @@ struct DegradedScenario {
 
     private static let sites = [0, 0.03, 0.15]
 
-    private static func broken(during event: Event) -> DegradedScenario {
-        .init(rate: 40, backends: 4, slots: 100, work: 0.08, failing: [1], failure: .status(502), event: event)
+    private static func broken(during event: Event, impatient: Double = 0) -> DegradedScenario {
+        .init(
+            rate: 40,
+            backends: 4,
+            slots: 100,
+            work: 0.08,
+            impatient: impatient,
+            failing: [1],
+            failure: .status(502),
+            event: event
+        )
     }
 
     static let named: [String: DegradedScenario] = [
@@ -213,26 +222,8 @@ struct DegradedScenario {
         ),
         "one of two suffices": .init(rate: 17, backends: 2, slots: 2, failing: [1], failure: .status(502)),
         "slow database": .broken(during: .slowDatabase(0.32)),
-        "slow database, some leave": .init(
-            rate: 40,
-            backends: 4,
-            slots: 100,
-            work: 0.08,
-            impatient: 0.15,
-            failing: [1],
-            failure: .status(502),
-            event: .slowDatabase(1.5)
-        ),
-        "slow database, few leave": .init(
-            rate: 40,
-            backends: 4,
-            slots: 100,
-            work: 0.08,
-            impatient: 0.15,
-            failing: [1],
-            failure: .status(502),
-            event: .slowDatabase(0.32)
-        ),
+        "slow database, some leave": .broken(during: .slowDatabase(1.5), impatient: 0.15),
+        "slow database, few leave": .broken(during: .slowDatabase(0.32), impatient: 0.15),
         "overloaded pair": .init(
             rate: 10,
             backends: 2,
