@@ -138,17 +138,13 @@ struct TransferTests {
     @Test("outgoing exchanges have a concurrency limit")
     func ownLimit() async throws {
         let silent = try await FixedReplyServer.open()
-        let loop = MultiThreadedEventLoopGroup.singleton.next()
-        let address = try SocketAddress(ipAddress: silent.seed.host, port: silent.seed.port)
+        let driver = try TestNode("one").service.gossipDriver
+        let loop = driver.eventLoop
+        let address = try #require(PeerAddress(SocketAddress(ipAddress: silent.seed.host, port: silent.seed.port)))
         let begun = try await loop.submit {
-            let client = GossipTCPClient(maxFrameSize: 1_000, timeout: .seconds(30), eventLoop: loop)
+            let client = GossipTCPClient(transport: driver.transport, timeout: .seconds(30))
             let begun = (0..<GossipTCPClient.maxConcurrentRequests + 3).map { _ in
-                client.startExchange(
-                    to: address,
-                    request: [1],
-                    validateResponseHeader: { _ in nil },
-                    completion: { _ in }
-                )
+                client.startExchange([1], with: address) { _, _ in }
             }
             return (begun, NIOLoopBound(client, eventLoop: loop))
         }.get()

@@ -19,6 +19,8 @@ final class TestNode: Sendable {
         /// The members that the node knew when it had joined.
         var othersWhenJoined: [String] = []
         var names: [String] = []
+        /// The first byte of each query that the node has handled.
+        var queries: [UInt8?] = []
         /// The hashes of other members' certificate records.
         var digests: [String: UInt64] = [:]
         /// The active overrides at the moment when the node had joined.
@@ -115,7 +117,10 @@ final class TestNode: Sendable {
         hooks.onCertificateDigest = { name, digest in observed.change { $0.digests[name] = digest } }
         hooks.localDNSResult = { query in lists.withLockedValue { $0[query] } }
         // Echoes the request with the node's name appended. An empty request gets no response.
-        hooks.onPeerQuery = { $0.isEmpty ? nil : $0 + Array(name.utf8) }
+        hooks.onPeerQuery = { query in
+            observed.change { $0.queries.append(query.first) }
+            return query.isEmpty ? nil : query + Array(name.utf8)
+        }
         hooks.sampleLoad = { _ in load.withLockedValue { $0 } }
         hooks.sampleHealthReports = { _ in healthReports.withLockedValue { $0 } }
         let logger = self.log.logger

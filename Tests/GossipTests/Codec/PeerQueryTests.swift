@@ -14,6 +14,19 @@ import Testing
         #expect(PeerQuery.encode(response: [UInt8](repeating: 0, count: 4 << 20), settings: settings) == nil)
     }
 
+    @Test(arguments: [PeerQuery.ID(slot: 0, number: 1), PeerQuery.ID(slot: 255, number: .max)])
+    func id_leaves_the_request_unchanged(id: PeerQuery.ID) {
+        let query = PeerQuery.encode(request: [30, 2, 1, 1], settings: GossipSettings())
+        let payload = PeerQuery.adding(id, to: query)
+        #expect(PeerQuery.decodeID(from: query) == nil && PeerQuery.decodeID(from: payload) == id)
+        #expect(PeerQuery.decodeRequest(from: payload) == [30, 2, 1, 1])
+        #expect(PeerQuery.decodeID(from: Array(payload.dropLast())) == nil)
+    }
+
+    @Test func id_keeps_its_wire_format() {
+        #expect(PeerQuery.adding(.init(slot: 3, number: 300), to: [1, 23, 1, 9]) == [1, 23, 1, 9, 30, 3, 3, 0xAC, 2])
+    }
+
     /// Older releases behave the same way, since they skip the unknown message kind.
     @Test func gossip_machine_ignores_peer_queries() {
         var harness = GossipHarness.running(1)

@@ -71,7 +71,7 @@ enum DecodedGossipMessage: Equatable {
             guard let query = reader.readServiceDiscoveryQuery(), let list = reader.readServiceDiscoveryResult()
             else { return nil }
             return .nameResponse(query, list)
-        case .slotClaims, .slotGrants, .countUpdate, .outcomes, .overload: return nil
+        case .peerQueryID, .slotClaims, .slotGrants, .countUpdate, .outcomes, .overload: return nil
         case .peerQuery, .peerQueryResponse:
             return .peerQuery(reader.currentMessageBody, isResponse: kind == .peerQueryResponse)
         case .certificateDigest: return reader.readFixed64().map(DecodedGossipMessage.certificateDigest)

@@ -4,7 +4,7 @@ import NIOCore
 
 /// Startup, periodic tasks and shutdown.
 extension GossipStateMachineDriver {
-    /// The interval between runs of the periodic gossip maintenance task.
+    /// The interval between runs of the periodic gossip maintenance task, which some timeouts count.
     private static let housekeepingInterval = TimeAmount.seconds(1)
     /// Health reports are sampled at least this often, whether or not they have changed.
     private static let healthReportsInterval = Duration.seconds(1)
@@ -163,6 +163,8 @@ extension GossipStateMachineDriver {
     private func runHousekeeping() {
         self.log.flush(now: .uptime)
         self.transport.flushLog()
+        self.transport.idleConnections.tick()
+        self.replyCache.tick()
         self.seedReporter.logSeedChanges()
         self.addressMonitor.refreshIfDue()
     }

@@ -71,8 +71,7 @@ extension GossipStateMachineDriver: GossipTransportDelegate {
         let failure = GossipEvent.exchangeEnded(id: id, response: nil, sender: nil)
         // The unspecified address is a placeholder for seeds that are not known yet (``SeedAddressTable``).
         guard !address.isUnspecified, self.lifecycle != .closed else { return self.dispatch(failure) }
-        let didStart = self.transport.startExchange(payload, with: address, client: self.tcpClient) {
-            [weak self] end, response in
+        let didStart = self.tcpClient.startExchange(payload, with: address) { [weak self] end, response in
             if case .noResponse = end { self?.exchangeClosedWithoutResponse(from: address) }
             self?.recordSeedContact(end, at: address)
             self?.seedReporter.record(end, hasValidResponse: response != nil, at: address)
@@ -102,8 +101,10 @@ extension GossipStateMachineDriver: GossipTransportDelegate {
     func respond(to payload: [UInt8], from sender: MemberIdentity, seal: ([UInt8]) -> [UInt8]?) -> [UInt8]? {
         self.memberLoads.markSeen(sender)
         if let query = PeerQuery.decodeRequest(from: payload) {
-            guard let response = self.hooks.onPeerQuery(query) else { return nil }
-            return PeerQuery.encode(response: response, settings: self.settings.gossip).flatMap(seal)
+            let response: [UInt8]? = self.replyCache.respond(to: PeerQuery.decodeID(from: payload), from: sender) {
+                self.hooks.onPeerQuery(query).flatMap { PeerQuery.encode(response: $0, settings: self.settings.gossip) }
+            }
+            return response.flatMap(seal)
         }
         guard
             let (reply, effects) = self.machine?.respond(

@@ -34,6 +34,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
     let transport: GossipTransport
     let addressMonitor: GossipAddressMonitor
     let seedReporter: SeedProblemReporter
+    let tcpClient: GossipTCPClient
     let peerQueryClient: PeerQueryClient
     let certificateTransfer: CertificateTransfer
     let pendingConnectivitySurveys: PendingGossipRequests<Survey, ConnectivitySurveyResult>
@@ -47,11 +48,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
     var machine: GossipStateMachine?
     var localIdentity: MemberIdentity
     var metadata: MemberMetadata { didSet { self.seedReporter.localInstanceNumber = Int(self.metadata.instance) } }
-    lazy var tcpClient = GossipTCPClient(
-        maxFrameSize: GossipPacketEncryptor.maxFrameSize(maxTransferBytes: self.settings.gossip.maxTCPPayloadBytes),
-        timeout: TimeAmount(self.settings.gossip.tcpRequestTimeout),
-        eventLoop: self.eventLoop
-    )
+    var replyCache: PeerQueryReplyCache = PeerQueryReplyCache()
 
     var view: ClusterView?
     var memberLoads = MemberLoadTable()
@@ -118,6 +115,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
             logger: logger
         )
         self.transport = transport
+        self.tcpClient = GossipTCPClient(transport: transport, timeout: TimeAmount(settings.gossip.tcpRequestTimeout))
         self.peerQueryClient = PeerQueryClient(transport: transport, settings: settings, eventLoop: eventLoop)
         self.certificateTransfer = CertificateTransfer(transport: transport, hooks: hooks, eventLoop: eventLoop)
         self.addressMonitor = GossipAddressMonitor(settings: settings, eventLoop: eventLoop, logger: logger)

@@ -1,3 +1,4 @@
+import Gossip
 import NIOCore
 
 /// Reassembles a frame from a TCP stream: a four-byte big-endian length followed by the encrypted message.
@@ -23,7 +24,7 @@ struct GossipFrameDecoder {
     /// Creates a buffer for a frame of up to `maxFrameSize` bytes, excluding the length prefix.
     ///
     /// The first `headerSize` bytes are returned as soon as they arrive.
-    init(maxSize: Int, headerSize: Int) {
+    init(maxSize: Int, headerSize: Int = SealedMessageHeader.maxSize) {
         self.maxFrameSize = maxSize
         self.headerSize = headerSize
     }

@@ -1,5 +1,3 @@
-import Base
-import Glibc
 import Gossip
 import NIOCore
 import NIOPosix
@@ -7,7 +5,8 @@ import NIOPosix
 /// Serves TCP exchanges with limits on concurrency, request size and duration.
 ///
 /// At the connection limit, the oldest connection with an incomplete request is closed. A normal request takes
-/// milliseconds, so idle connections cannot lock members out for long.
+/// milliseconds, so silent connections cannot lock members out for long. Between a member's queries, its connection
+/// counts toward the ``IdleConnectionSet`` instead.
 ///
 /// Confined to its event loop.
 final class GossipTCPServer: @unchecked Sendable {
@@ -17,11 +16,17 @@ final class GossipTCPServer: @unchecked Sendable {
     /// The listen backlog: connections that the kernel may hold until they are accepted.
     private static let backlog: CInt = 128
 
+    struct Response {
+        var frame: [UInt8]
+        /// Whether the member wants to send further requests on the connection.
+        var keepsAlive: Bool
+    }
+
     struct Callbacks {
         /// Returns a reason to drop a request, given its header.
         var validateHeader: ([UInt8]) -> PacketDropReason?
         /// Returns the response to a request, or nil to close the connection.
-        var respond: ([UInt8], SocketAddress?) -> [UInt8]?
+        var respond: ([UInt8], SocketAddress?) -> Response?
         /// Called when a request is dropped, with the reason, the peer address and the number of bytes read.
         var onRequestDropped: (PacketDropReason, SocketAddress?, Int) -> Void
         /// A connection ended without a request: refused, broken or timed out.
@@ -33,13 +38,21 @@ final class GossipTCPServer: @unchecked Sendable {
     let callbacks: Callbacks
     let maxFrameSize: Int
     let timeout: TimeAmount
+    let idleConnections: IdleConnectionSet
     private let eventLoop: any EventLoop
     private var channel: (any Channel)?
-    /// The open connections, the oldest first.
+    /// The connections that are not idle, the oldest first.
     private var connections: [InboundGossipHandler] = []
     private var bufferedBytes = 0
 
-    init(callbacks: Callbacks, maxFrameSize: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
+    init(
+        callbacks: Callbacks,
+        maxFrameSize: Int,
+        timeout: TimeAmount,
+        idleConnections: IdleConnectionSet,
+        eventLoop: any EventLoop
+    ) {
+        self.idleConnections = idleConnections
         self.callbacks = callbacks
         self.maxFrameSize = maxFrameSize
         self.timeout = timeout
@@ -61,9 +74,7 @@ final class GossipTCPServer: @unchecked Sendable {
             bootstrap
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    guard DescriptorBudget.hasRoom(for: .control) else {
-                        throw IOError(errnoCode: EMFILE, reason: "socket")
-                    }
+                    try self.idleConnections.makeRoomForConnection()
                     try channel.pipeline.syncOperations.addHandler(InboundGossipHandler(server: self))
                 }
             }
@@ -71,14 +82,14 @@ final class GossipTCPServer: @unchecked Sendable {
             .map { self.channel = $0 }
     }
 
-    /// Closes the listener and all connections.
+    /// Closes the listener and the connections that are not idle.
     func close() {
         self.channel?.close(promise: nil)
         self.channel = nil
         for connection in self.connections { connection.close() }
     }
 
-    /// Registers a new connection, evicting an older one if the connection limit is reached.
+    /// Registers a connection, evicting an older one if the connection limit is reached.
     func addConnection(_ connection: InboundGossipHandler) {
         self.connections.append(connection)
         guard self.connections.count > Self.maxConnections else { return }
@@ -88,7 +99,7 @@ final class GossipTCPServer: @unchecked Sendable {
         oldest.close()
     }
 
-    /// Removes a connection that has ended.
+    /// Removes a connection that has ended or become idle.
     func removeConnection(_ connection: InboundGossipHandler) {
         self.connections.removeAll { $0 === connection }
         self.bufferedBytes -= connection.bufferedBytes

@@ -22,6 +22,7 @@ final class GossipTransport: @unchecked Sendable {
     private var decryptor: GossipPacketDecryptor
     private var trafficRecorder: GossipTrafficRecorder
     private(set) var socket: GossipSocket?
+    let idleConnections: IdleConnectionSet = IdleConnectionSet()
     private lazy var tcpServer = self.makeTCPServer()
 
     init(
@@ -52,6 +53,9 @@ final class GossipTransport: @unchecked Sendable {
     var keyID: String? { self.encryptor.keyID?.description }
     var replayProtectedSenderCount: Int { self.decryptor.senderCount }
     var traffic: GossipTrafficCounters { self.trafficRecorder.counters }
+    private var maxFrameSize: Int {
+        GossipPacketEncryptor.maxFrameSize(maxTransferBytes: self.settings.gossip.maxTCPPayloadBytes)
+    }
     private var isReceiving: Bool { self.delegate?.isReceiving == true }
 
     /// Logs a summary of each repeated transport error that has stopped occurring.
@@ -137,6 +141,7 @@ final class GossipTransport: @unchecked Sendable {
 
     func close() {
         self.tcpServer.close()
+        self.idleConnections.closeAll()
         self.socket?.close()
     }
 
@@ -184,30 +189,47 @@ final class GossipTransport: @unchecked Sendable {
 
     // MARK: TCP
 
-    /// Sends a request through `client`; returns false, without calling `completion`, if it cannot start.
+    /// Returns a connection to a member, which opens with its first request.
+    func makeConnection(to address: PeerAddress) -> OutboundGossipHandler {
+        OutboundGossipHandler(
+            address: address,
+            maxFrameSize: self.maxFrameSize,
+            idleConnections: self.idleConnections,
+            eventLoop: self.eventLoop
+        )
+    }
+
+    /// Sends a request; `completion` may be called before this function returns.
     func startExchange(
         _ payload: [UInt8],
-        with address: PeerAddress,
-        client: GossipTCPClient,
-        timeout: TimeAmount? = nil,
-        completion: @escaping @Sendable (OutboundGossipHandler.Outcome, Response?) -> Void
-    ) -> Bool {
-        guard let (request, messageID) = self.encryptor.sealRequest(payload) else { return false }
-        let didStart = client.startExchange(
-            to: address.socketAddress,
-            request: request,
-            timeout: timeout,
-            validateResponseHeader: { [weak self] in
-                self?.decryptor.validateFrameHeader($0, as: .response, respondingTo: messageID)
+        over connection: OutboundGossipHandler,
+        timeout: TimeAmount,
+        onResponseStart: @escaping () -> Void = {},
+        completion: @escaping (OutboundGossipHandler.Outcome, Response?) -> Void
+    ) {
+        guard let (frame, messageID) = self.encryptor.sealRequest(payload) else { return completion(.failed, nil) }
+        let address: PeerAddress = connection.address
+        let request: OutboundGossipHandler.Request = OutboundGossipHandler.Request(
+            frame: frame,
+            validateResponseHeader: { [weak self] header in
+                let reason: PacketDropReason? = self?.decryptor.validateFrameHeader(
+                    header,
+                    as: .response,
+                    respondingTo: messageID
+                )
+                if reason == nil { onResponseStart() }
+                return reason
             },
             completion: { [weak self] in
-                completion($0, self?.decryptResponse(in: $0, to: messageID, from: address, requestSize: request.count))
+                completion($0, self?.decryptResponse(in: $0, to: messageID, from: address, requestSize: frame.count))
             }
         )
-        if !didStart {
-            self.trafficRecorder.counters.record(.out, .tcp, .failed, bytes: request.count)
-        }
-        return didStart
+        connection.send(request, timeout: timeout)
+    }
+
+    /// Counts a request that was not sent, because too many are in progress.
+    func recordUnsentRequest(_ payload: [UInt8]) {
+        self.trafficRecorder.counters.record(.out, .tcp, .failed, bytes: payload.count)
     }
 
     /// Decrypts an exchange's response and counts the traffic.
@@ -271,13 +293,14 @@ final class GossipTransport: @unchecked Sendable {
                     self?.trafficRecorder.counters.record(.out, .tcp, isWritten ? .sent : .failed, bytes: bytes)
                 }
             ),
-            maxFrameSize: GossipPacketEncryptor.maxFrameSize(maxTransferBytes: self.settings.gossip.maxTCPPayloadBytes),
+            maxFrameSize: self.maxFrameSize,
             timeout: self.inboundConnectionTimeout,
+            idleConnections: self.idleConnections,
             eventLoop: self.eventLoop
         )
     }
 
-    private func respond(to requestFrame: [UInt8], from source: PeerAddress?) -> [UInt8]? {
+    private func respond(to requestFrame: [UInt8], from source: PeerAddress?) -> GossipTCPServer.Response? {
         guard self.isReceiving else { return nil }
         let opening = self.decryptor.openRequest(requestFrame)
         guard case .opened(let payload, _, let messageID) = opening else {
@@ -287,9 +310,10 @@ final class GossipTransport: @unchecked Sendable {
             return nil
         }
         self.trafficRecorder.counters.record(.in, .tcp, .accepted, bytes: requestFrame.count)
-        return self.delegate?.respond(to: payload, from: messageID.sender) {
+        let frame: [UInt8]? = self.delegate?.respond(to: payload, from: messageID.sender) {
             self.encryptor.sealResponse($0, to: messageID)
         }
+        return frame.map { GossipTCPServer.Response(frame: $0, keepsAlive: PeerQuery.decodeID(from: payload) != nil) }
     }
 }
 

@@ -1,8 +1,8 @@
 import Gossip
 import NIOCore
 
-/// An incoming connection from another member: reads its request, writes the response, and closes.
-final class InboundGossipHandler: ChannelInboundHandler {
+/// An incoming connection from another member: reads a request, writes the response, and closes or waits for the next.
+final class InboundGossipHandler: ChannelInboundHandler, IdleConnection {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
@@ -11,6 +11,8 @@ final class InboundGossipHandler: ChannelInboundHandler {
         case reading(GossipFrameDecoder)
         /// Writing the response.
         case responding
+        /// Waiting for the first byte of another request.
+        case idle
         /// The connection is closed, and further input is ignored.
         case closed
     }
@@ -18,6 +20,7 @@ final class InboundGossipHandler: ChannelInboundHandler {
     private let server: GossipTCPServer
     private var state: State
     private var context: ChannelHandlerContext?
+    /// Runs while the connection counts toward the server's connection limit.
     private var timeoutTask: Scheduled<Void>?
     private(set) var remoteAddress: SocketAddress?
     /// The request bytes counted against the server's buffer limit.
@@ -25,7 +28,7 @@ final class InboundGossipHandler: ChannelInboundHandler {
 
     init(server: GossipTCPServer) {
         self.server = server
-        self.state = .reading(GossipFrameDecoder(maxSize: server.maxFrameSize, headerSize: SealedMessageHeader.maxSize))
+        self.state = .reading(GossipFrameDecoder(maxSize: server.maxFrameSize))
     }
 
     var isResponding: Bool {
@@ -38,18 +41,36 @@ final class InboundGossipHandler: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         self.remoteAddress = context.remoteAddress
-        self.server.addConnection(self)
+        self.applyLimits(context)
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        if case .idle = self.state {
+            self.server.idleConnections.remove(self)
+            self.state = .reading(GossipFrameDecoder(maxSize: self.server.maxFrameSize))
+        }
+        self.read(self.unwrapInboundIn(data))
+        // Most queries are complete by now, and so need no timer.
+        switch self.state {
+        case .reading, .responding: self.applyLimits(context)
+        case .idle, .closed: break
+        }
+    }
+
+    /// Subjects the current request to the server's connection limit and timeout, unless it already is.
+    private func applyLimits(_ context: ChannelHandlerContext) {
+        guard self.timeoutTask == nil else { return }
         let exchange = NIOLoopBound(self, eventLoop: context.eventLoop)
         self.timeoutTask = context.eventLoop.scheduleTask(in: self.server.timeout) {
             exchange.value.closeAfterFailure(.timeout)
         }
+        self.server.addConnection(self)
     }
 
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+    private func read(_ bytes: ByteBuffer) {
         guard case .reading(var frame) = self.state else { return }
         // Temporarily clear the state so that the frame buffer is uniquely referenced, which avoids copy-on-write.
         self.state = .closed
-        let bytes = self.unwrapInboundIn(data)
         frame.append(bytes)
         self.bufferedBytes += bytes.readableBytes
         guard self.server.reserveBufferBytes(bytes.readableBytes, by: self) else { return self.drop(.oversized) }
@@ -75,6 +96,7 @@ final class InboundGossipHandler: ChannelInboundHandler {
         self.state = .closed
         self.timeoutTask?.cancel()
         self.server.removeConnection(self)
+        self.server.idleConnections.remove(self)
         self.context = nil
     }
 
@@ -110,11 +132,20 @@ final class InboundGossipHandler: ChannelInboundHandler {
         let exchange = NIOLoopBound(self, eventLoop: context.eventLoop)
         written.futureResult.whenComplete { result in
             let isWritten = if case .success = result { true } else { false }
-            exchange.value.server.callbacks.onResponseWritten(isWritten, response.count)
-            exchange.value.close()
+            exchange.value.server.callbacks.onResponseWritten(isWritten, response.frame.count)
+            if isWritten, response.keepsAlive { exchange.value.becomeIdle() } else { exchange.value.close() }
         }
-        let bytes = GossipFrameDecoder.encode(response, allocator: context.channel.allocator)
+        let bytes = GossipFrameDecoder.encode(response.frame, allocator: context.channel.allocator)
         context.writeAndFlush(self.wrapOutboundOut(bytes), promise: written)
+    }
+
+    private func becomeIdle() {
+        guard self.isResponding, self.server.idleConnections.add(self, seconds: IdleConnectionSet.inboundSeconds) else {
+            return self.close()
+        }
+        self.state = .idle
+        self.timeoutTask.take()?.cancel()
+        self.server.removeConnection(self)
     }
 
     private func drop(_ reason: PacketDropReason) {

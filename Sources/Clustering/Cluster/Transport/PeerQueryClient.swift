@@ -25,6 +25,8 @@ final class PeerQueryClient: @unchecked Sendable {
     private static let peerQueryTimeout = TimeAmount.milliseconds(800)
     /// How long a query may wait for a connection, as a multiple of its timeout.
     private static let maxQueuedTimeouts: Int = 3
+    /// The largest request on a reused connection, which may be sent twice; two large copies would slow each other down.
+    private static let maxResentBytes: Int = 16 << 10
 
     private struct Query: Sendable {
         var member: ClusterView.Member
@@ -36,7 +38,12 @@ final class PeerQueryClient: @unchecked Sendable {
     private let transport: GossipTransport
     private let settings: ClusterSettings
     private let eventLoop: any EventLoop
-    private let tcpClient: GossipTCPClient
+    private let pool: PeerConnectionPool
+    /// The queries in progress, by the numbers of their IDs.
+    private var exchanges: [UInt64: PeerQueryExchange] = [:]
+    private var lastQueryNumber: UInt64 = 0
+    /// A bit for each slot that has a query in progress, by member name.
+    private var busySlots: [String: UInt64] = [:]
     private var scheduler: PeerQueryScheduler<Query> = .init(maxConnections: PeerQueryClient.maxConcurrentQueries)
     private var isStopped = false
     /// Whether ``startWaitingQueries()`` is running.
@@ -47,18 +54,13 @@ final class PeerQueryClient: @unchecked Sendable {
 
     init(transport: GossipTransport, settings: ClusterSettings, eventLoop: any EventLoop) {
         (self.transport, self.settings, self.eventLoop) = (transport, settings, eventLoop)
-        self.tcpClient = GossipTCPClient(
-            maxConcurrentRequests: Self.maxConcurrentQueries,
-            maxFrameSize: GossipPacketEncryptor.maxFrameSize(maxTransferBytes: self.settings.gossip.maxTCPPayloadBytes),
-            timeout: Self.peerQueryTimeout,
-            eventLoop: self.eventLoop
-        )
+        self.pool = PeerConnectionPool(idleConnections: transport.idleConnections)
     }
 
     /// Fails the queries that are waiting or in progress.
     func failAll() {
         self.fail(self.scheduler.removeWaitingQueries())
-        self.tcpClient.failAll()
+        for exchange in self.exchanges.values { exchange.fail() }
     }
 
     /// Stops sending queries, including those that wait for the concurrency limit.
@@ -104,33 +106,65 @@ final class PeerQueryClient: @unchecked Sendable {
             if hasExpired {
                 self.transport.recordExpiredQuery(to: query.member.identity.name)
                 self.fail([query])
-            } else if !self.tryStart(query) {
-                self.scheduler.releaseConnection(to: query.member.identity.name, responseTime: nil)
-                self.fail([query])
+            } else {
+                self.start(query)
             }
         }
     }
 
-    private func tryStart(_ query: Query) -> Bool {
-        let startTime: NIODeadline = self.eventLoop.now
-        return self.transport.startExchange(
-            query.payload,
-            with: query.member.address,
-            client: self.tcpClient,
-            timeout: query.timeout
-        ) { outcome, response in
-            let name: String = query.member.identity.name
-            // Client requests, such as OIDC logins, wait for queries and must not pile up behind a stalled member.
-            if case .timeout = outcome {
-                self.fail(self.scheduler.removeWaitingQueries(to: name, ifSilentSince: startTime))
+    private func start(_ query: Query) {
+        let (member, startTime): (ClusterView.Member, NIODeadline) = (query.member, self.eventLoop.now)
+        let id: PeerQuery.ID = self.takeID(for: member.identity.name)
+        let reusesConnections: Bool =
+            member.protocolNumber ?? 0 >= GossipProtocolVersion.firstWithConnectionReuse
+            && 1...Self.maxResentBytes ~= query.payload.count
+        let exchange: PeerQueryExchange = PeerQueryExchange(
+            reusesConnections ? PeerQuery.adding(id, to: query.payload) : query.payload,
+            to: member.address,
+            timeout: query.timeout,
+            transport: self.transport,
+            eventLoop: self.eventLoop
+        )
+        self.exchanges[id.number] = exchange
+        exchange.start(reusing: reusesConnections ? self.pool.take(for: member) : nil) { result in
+            self.release(id, of: member.identity.name)
+            if case .responded(let response, let connection) = result {
+                let isKept: Bool = reusesConnections && response.sender == member.identity
+                if isKept { self.pool.add(connection, for: member) } else { connection.close() }
             }
-            self.scheduler.releaseConnection(to: name, responseTime: response == nil ? nil : self.eventLoop.now)
-            // Verify the responder's name, since another node may have taken over the member's address.
-            let isMember = response?.sender.name == name
-            let bytes = isMember ? response.flatMap { PeerQuery.decodeResponse(from: $0.payload) } : nil
-            query.outcome.succeed(bytes.map(PeerQueryReply.Outcome.responded) ?? .noResponse)
-            self.startWaitingQueries()
+            self.finish(query, startedAt: startTime, result)
         }
+    }
+
+    private func finish(_ query: Query, startedAt startTime: NIODeadline, _ result: PeerQueryExchange.Result) {
+        let name: String = query.member.identity.name
+        var (body, responseTime): ([UInt8]?, NIODeadline?) = (nil, nil)
+        switch result {
+        case .responded(let response, _):
+            responseTime = self.eventLoop.now
+            // Verify the responder's name, since another node may have taken over the member's address.
+            if response.sender.name == name { body = PeerQuery.decodeResponse(from: response.payload) }
+        // Client requests, such as OIDC logins, wait for queries and must not pile up behind a stalled member.
+        case .timedOut: self.fail(self.scheduler.removeWaitingQueries(to: name, ifSilentSince: startTime))
+        case .failed: break
+        }
+        self.scheduler.releaseConnection(to: name, responseTime: responseTime)
+        query.outcome.succeed(body.map(PeerQueryReply.Outcome.responded) ?? .noResponse)
+        self.startWaitingQueries()
+    }
+
+    /// Returns a new ID in the member's lowest free slot; the scheduler gives a member fewer connections than slots.
+    private func takeID(for member: String) -> PeerQuery.ID {
+        let slot: Int = (~self.busySlots[member, default: 0]).trailingZeroBitCount
+        self.busySlots[member, default: 0] |= 1 << slot
+        self.lastQueryNumber += 1
+        return PeerQuery.ID(slot: UInt8(slot), number: self.lastQueryNumber)
+    }
+
+    private func release(_ id: PeerQuery.ID, of member: String) {
+        self.exchanges[id.number] = nil
+        let busy: UInt64 = self.busySlots[member, default: 0] & ~(1 << id.slot)
+        self.busySlots[member] = busy == 0 ? nil : busy
     }
 
     private func fail(_ queries: [Query]) {

@@ -63,6 +63,8 @@ enum MessageKind: UInt8, Sendable {
     case countUpdate = 27
     case outcomes = 28
     case overload = 29
+    /// Over TCP: the ``PeerQuery/ID`` of the query in the same payload.
+    case peerQueryID = 30
 }
 
 /// Constants of the gossip wire format.

@@ -78,7 +78,7 @@ extension GossipStateMachine {
         case .padding, .stateRequest, .stateResponse, .streamPing, .streamAck, .healthReports, .pathRequest,
             .pathResponse,
             .nameRequest, .nameResponse, .certificateRequest, .certificateResponse, .peerQuery, .peerQueryResponse,
-            .slotClaims, .slotGrants, .countUpdate, .outcomes, .overload:
+            .peerQueryID, .slotClaims, .slotGrants, .countUpdate, .outcomes, .overload:
             break
         }
         if !isRead { packet.isMalformed = true }

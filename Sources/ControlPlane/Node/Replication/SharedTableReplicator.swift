@@ -106,7 +106,7 @@ final class SharedTableReplicator: Sendable {
                 // An unresponsive member must not delay updates to the others.
                 group.addTask { await self.replica.pushLocalChanges() }
                 group.addTask { await onEachPush() }
-                // Each push needs a connection per member, so larger clusters batch for longer.
+                // Each push takes a query per member, so larger clusters batch for longer.
                 try? await Task.sleep(for: .milliseconds(max(200, 4 * self.environment.peerNames.count)))
             }
         }

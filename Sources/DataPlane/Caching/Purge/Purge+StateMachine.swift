@@ -137,7 +137,7 @@ package struct PurgeStateMachine: Sendable {
     package mutating func finishCall(to name: String, response: PurgeMessage?, now: Duration) -> Effect {
         let effect = response.map { self.merge($0) } ?? Effect()
         guard var peer = self.peers[name] else { return effect }
-        // Each call opens a connection, so larger clusters batch for longer.
+        // Each batch takes a call per member, so larger clusters batch for longer.
         let batchInterval = min(.milliseconds(max(50, 4 * self.members.count(where: \.isLive))), Self.retryInterval)
         peer.nextCallAt = (peer.callStartedAt ?? now) + (response == nil ? Self.retryInterval : batchInterval)
         peer.callStartedAt = nil

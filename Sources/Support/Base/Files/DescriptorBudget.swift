@@ -11,6 +11,8 @@ import Synchronization
 package enum DescriptorBudget {
     /// The purpose of a descriptor; the raw value is the number of quarters of the reserve that it may not use.
     package enum Use: Int, Sendable {
+        /// Idle connections between members, which give way before any traffic is denied.
+        case idle = 8
         /// Client connections, backend connections, UDP sessions and static files.
         case traffic = 4
         /// Health checks, readiness probes and the requests that Apus originates.
