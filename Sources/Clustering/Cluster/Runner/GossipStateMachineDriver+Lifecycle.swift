@@ -127,26 +127,33 @@ extension GossipStateMachineDriver {
     // MARK: Periodic tasks
 
     private func startPeriodicTasks() {
-        let interval = TimeAmount(max(self.settings.gossipInterval, .milliseconds(1)))
-        self.periodicTasks = [
-            self.eventLoop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { _ in
-                self.sampleLoadAndHealth()
-            },
-            self.eventLoop.scheduleRepeatedTask(
-                initialDelay: Self.housekeepingInterval,
-                delay: Self.housekeepingInterval
-            ) { _ in self.runHousekeeping() },
-        ]
+        self.scheduleReport()
+        self.housekeepingTask = self.eventLoop.scheduleRepeatedTask(
+            initialDelay: Self.housekeepingInterval,
+            delay: Self.housekeepingInterval
+        ) { _ in self.runHousekeeping() }
     }
 
     private func stopPeriodicTasks() {
-        for task in self.periodicTasks { task.cancel() }
-        self.periodicTasks = []
+        self.reportTask.take()?.cancel()
+        self.housekeepingTask.take()?.cancel()
+    }
+
+    private func scheduleReport() {
+        let members: Int = self.view?.members.count { $0.isLive } ?? 0
+        let delay: Duration = self.reportSchedule.delay(
+            wallMilliseconds: self.wallClock(),
+            usesRelays: members > self.settings.gossip.maxFullMeshMembers
+        )
+        self.reportTask = self.eventLoop.scheduleTask(in: TimeAmount(delay)) {
+            guard self.lifecycle == .running else { return }
+            self.sampleLoadAndHealth()
+            self.scheduleReport()
+        }
     }
 
     /// Passes the node's load to the gossip machine, and its health reports if they are due.
     private func sampleLoadAndHealth() {
-        guard self.lifecycle == .running else { return }
         let now = Duration.uptime
         let isDue =
             self.healthReportsSampledAt.map { now + self.settings.gossipInterval > $0 + Self.healthReportsInterval }

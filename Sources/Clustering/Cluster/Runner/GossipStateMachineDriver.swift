@@ -77,7 +77,9 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
 
     var healthReportsSampledAt: Duration?
     var areHealthReportsStale = true
-    var periodicTasks: [RepeatedTask] = []
+    let reportSchedule: ReportSchedule
+    var reportTask: Scheduled<Void>?
+    var housekeepingTask: RepeatedTask?
 
     init(
         settings: ClusterSettings,
@@ -98,6 +100,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
         self.logger = logger
         self.wallClock = wallClock
         self.log = DeduplicatingLog(logger)
+        self.reportSchedule = ReportSchedule(interval: settings.gossipInterval, relayOffset: .random(in: .min ... .max))
         self.overridePersister = BackendOverridePersister(
             in: settings.stateDirectory,
             nodeName: settings.nodeName,
