@@ -66,7 +66,7 @@ let groups: KeyValuePairs<String, [Target]> = [
         .target(name: "Gossip", dependencies: ["Base", "Cryptography"]),
         .target(
             name: "Cluster",
-            dependencies: modules(["Base", "Cryptography", "Gossip"], and: nio + logging + lifecycle)
+            dependencies: modules(["Base", "CLinux", "Cryptography", "Gossip"], and: nio + logging + lifecycle)
         ),
         .target(name: "SharedTables", dependencies: ["Base"]),
         .target(name: "Rollouts", dependencies: ["ApusConfiguration", "Base", "Cryptography", "Statistics"]),

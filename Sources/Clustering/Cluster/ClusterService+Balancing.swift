@@ -7,6 +7,6 @@ extension ClusterService {
         self.gossipDriver.eventLoop.assertInEventLoop()
         guard self.gossipDriver.lifecycle == .running else { return }
         let payload: [UInt8] = message.payload
-        for address in addresses { self.gossipDriver.send(payload, to: address) }
+        self.gossipDriver.send(addresses.map { (payload, $0) })
     }
 }

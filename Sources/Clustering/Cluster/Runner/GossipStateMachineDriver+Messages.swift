@@ -9,8 +9,8 @@ extension GossipStateMachineDriver: GossipTransportDelegate {
 
     var isReceiving: Bool { self.lifecycle == .running || self.lifecycle == .left }
 
-    func send(_ payload: [UInt8], to address: PeerAddress) {
-        self.transport.send(payload, to: address, from: self.addressMonitor.addresses)
+    func send(_ packets: [GossipTransport.Packet]) {
+        if !packets.isEmpty { self.transport.send(packets, from: self.addressMonitor.addresses) }
     }
 
     func sendFailed(to address: PeerAddress) { self.dispatch(.sendFailed(to: address)) }
@@ -51,7 +51,7 @@ extension GossipStateMachineDriver: GossipTransportDelegate {
                     maxSize: maxPayloadSize
                 )
             else { return }
-            self.send(payload, to: source)
+            self.send([(payload, source)])
         }
     }
 

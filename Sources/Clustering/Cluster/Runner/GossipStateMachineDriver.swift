@@ -174,18 +174,23 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
     /// the updated members and overrides.
     private func performInOrder(_ effects: [GossipEffect]) {
         var last: [GossipEffect] = []
+        var packets: [GossipTransport.Packet] = []
         for effect in effects {
             switch effect {
             case .joined, .stateCopied: last.append(effect)
-            default: self.perform(effect)
+            case .send(let payload, let address): packets.append((payload, address))
+            default:
+                self.send(exchange(&packets, with: []))
+                self.perform(effect)
             }
         }
+        self.send(packets)
         for effect in last { self.perform(effect) }
     }
 
     private func perform(_ effect: GossipEffect) {
         switch effect {
-        case .send(let payload, let address): self.send(payload, to: address)
+        case .send(let payload, let address): self.send([(payload, address)])
         case .exchange(let id, let address, let request): self.sendTCPRequest(id: id, to: address, payload: request)
         case .wake(let time): self.timer.wake(at: time)
         case .publish(let view): self.publish(view)

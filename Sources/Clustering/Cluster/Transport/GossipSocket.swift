@@ -1,3 +1,4 @@
+import CLinux
 import Glibc
 import NIOCore
 import NIOPosix
@@ -10,6 +11,8 @@ import NIOPosix
 ///
 /// Confined to its event loop.
 final class GossipSocket: @unchecked Sendable {
+    typealias Datagram = (bytes: [UInt8], address: SocketAddress)
+
     /// Why the socket could not be opened.
     struct Failure: Error, CustomStringConvertible {
         let call: String
@@ -26,8 +29,8 @@ final class GossipSocket: @unchecked Sendable {
     private var isOwnedByChannel = false
     private var isClosed = false
 
-    /// The number of datagrams read by one system call.
-    private static let datagramsPerRead = 16
+    /// The number of datagrams read in one event loop iteration.
+    private static let datagramsPerRead: UInt = 64
     /// The receive buffer size per datagram; it exceeds the largest valid packet, so that oversized ones can be detected.
     private static let datagramBufferSize = 2_048
     /// The socket receive buffer size in bytes, enough to hold the gossip from all members during a one-second process
@@ -68,11 +71,8 @@ final class GossipSocket: @unchecked Sendable {
     ) -> EventLoopFuture<Void> {
         self.isOwnedByChannel = true
         return DatagramBootstrap(group: eventLoop)
-            .channelOption(.datagramVectorReadMessageCount, value: Self.datagramsPerRead)
-            .channelOption(
-                .recvAllocator,
-                value: FixedSizeRecvByteBufferAllocator(capacity: Self.datagramsPerRead * Self.datagramBufferSize)
-            )
+            .channelOption(.maxMessagesPerRead, value: Self.datagramsPerRead)
+            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.datagramBufferSize))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try channel.pipeline.syncOperations.addHandler(handler())
@@ -82,27 +82,52 @@ final class GossipSocket: @unchecked Sendable {
             .map { self.channel = $0 }
     }
 
-    /// Sends a datagram.
+    /// Sends datagrams, usually with one system call.
     ///
-    /// - Returns: Zero, or the errno of the failure.
-    func send(_ bytes: [UInt8], to address: SocketAddress) -> CInt {
-        guard !self.isClosed, self.channel?.isActive ?? false else { return EBADF }
-        while true {
-            let sent = bytes.withUnsafeBytes { buffer in
-                address.withSockAddr { pointer, size in
-                    sendto(
-                        self.descriptor,
-                        buffer.baseAddress,
-                        buffer.count,
-                        CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL),
-                        pointer,
-                        socklen_t(size)
-                    )
-                }
-            }
-            if sent >= 0 { return 0 }
-            if Glibc.errno != EINTR { return Glibc.errno }
+    /// - Returns: For each datagram, zero or the errno of its failure.
+    func send(_ datagrams: [Datagram]) -> [CInt] {
+        guard !self.isClosed, self.channel?.isActive ?? false else { return datagrams.map { _ in EBADF } }
+        var memory: [UInt8] = []
+        let offsets: [(address: Int, bytes: Int)] = datagrams.map { bytes, address in
+            let start: Int = memory.count
+            address.withSockAddr { memory += UnsafeRawBufferPointer(start: $0, count: $1) }
+            defer { memory += bytes }
+            return (start, memory.count)
         }
+        var pieces: [clinux_bytes] = Array(repeating: clinux_bytes(), count: datagrams.count)
+        var headers: [clinux_datagram] = Array(repeating: clinux_datagram(), count: datagrams.count)
+        return memory.withUnsafeMutableBytes { memory in
+            pieces.withUnsafeMutableBufferPointer { pieces in
+                for (index, offset) in offsets.enumerated() {
+                    pieces[index].start = memory.baseAddress?.advanced(by: offset.bytes)
+                    pieces[index].count = UInt(datagrams[index].bytes.count)
+                    headers[index].message.name = memory.baseAddress?.advanced(by: offset.address)
+                    headers[index].message.name_length = UInt32(offset.bytes - offset.address)
+                    headers[index].message.pieces = pieces.baseAddress?.advanced(by: index)
+                    headers[index].message.piece_count = 1
+                }
+                return headers.withUnsafeMutableBufferPointer { self.send(headers: $0) }
+            }
+        }
+    }
+
+    private func send(headers: UnsafeMutableBufferPointer<clinux_datagram>) -> [CInt] {
+        var errors: [CInt] = []
+        while errors.count < headers.count {
+            // The call stops before a datagram that fails, and reports its error only if that is the first.
+            let sent: CInt = clinux_send(
+                self.descriptor,
+                headers.baseAddress?.advanced(by: errors.count),
+                UInt32(headers.count - errors.count),
+                CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
+            )
+            if sent > 0 {
+                errors += repeatElement(0, count: Int(sent))
+            } else if Glibc.errno != EINTR {
+                errors.append(Glibc.errno)
+            }
+        }
+        return errors
     }
 
     func close() {

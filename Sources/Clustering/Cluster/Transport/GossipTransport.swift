@@ -7,6 +7,7 @@ import NIOCore
 ///
 /// Confined to its event loop.
 final class GossipTransport: @unchecked Sendable {
+    typealias Packet = (payload: [UInt8], address: PeerAddress)
     typealias Response = (payload: [UInt8], sender: MemberIdentity)
 
     /// The number of attempts to find a port that is free for both UDP and TCP.
@@ -155,7 +156,7 @@ final class GossipTransport: @unchecked Sendable {
         guard count <= GossipPacketEncryptor.maxPacketSize else {
             return self.dropMessage(.oversized, .udp, source: source, bytes: count)
         }
-        switch self.decryptor.openPacket(Array(datagram.data.readableBytesView), now: .uptime) {
+        switch self.decryptor.openPacket(Array(buffer: datagram.data), now: .uptime) {
         case .opened(let payload, _, let mark):
             self.trafficRecorder.counters.record(.in, .udp, .accepted, bytes: count)
             self.delegate?.receivedPacket(payload, from: mark.sender, at: source)
@@ -167,19 +168,31 @@ final class GossipTransport: @unchecked Sendable {
         }
     }
 
-    func send(_ payload: [UInt8], to address: PeerAddress, from local: LocalGossipAddresses?) {
+    func send(_ packets: [Packet], from local: LocalGossipAddresses?) {
+        var (datagrams, addresses): ([GossipSocket.Datagram], [PeerAddress]) = ([], [])
         // The unspecified address is a placeholder for seeds that are not known yet (``SeedAddressTable``).
-        guard !address.isUnspecified else { return }
-        guard let target = local?.socketAddress(forSendingTo: address) else {
-            // The socket does not support this address's IP version. The gossip state machine has already logged that.
-            return self.trafficRecorder.counters.record(.out, .udp, .failed, bytes: payload.count)
+        for (payload, address) in packets where !address.isUnspecified {
+            guard let target = local?.socketAddress(forSendingTo: address) else {
+                // The socket does not support this address's IP version. The gossip state machine has already logged that.
+                self.trafficRecorder.counters.record(.out, .udp, .failed, bytes: payload.count)
+                continue
+            }
+            // Each packet has its own nonce, because two members' addresses may lead to one node.
+            guard let bytes = self.encryptor.sealPacket(payload) else {
+                self.sendFailed(to: address, errno: EMSGSIZE, bytes: payload.count)
+                continue
+            }
+            datagrams.append((bytes, target))
+            addresses.append(address)
         }
-        guard let packet = self.encryptor.sealPacket(payload) else {
-            return self.sendFailed(to: address, errno: EMSGSIZE, bytes: payload.count)
+        let errors: [CInt] = self.socket?.send(datagrams) ?? datagrams.map { _ in EBADF }
+        for (index, error) in errors.enumerated() {
+            if error == 0 {
+                self.trafficRecorder.counters.record(.out, .udp, .sent, bytes: datagrams[index].bytes.count)
+            } else {
+                self.sendFailed(to: addresses[index], errno: error, bytes: datagrams[index].bytes.count)
+            }
         }
-        let error = self.socket?.send(packet, to: target) ?? EBADF
-        guard error == 0 else { return self.sendFailed(to: address, errno: error, bytes: packet.count) }
-        self.trafficRecorder.counters.record(.out, .udp, .sent, bytes: packet.count)
     }
 
     private func sendFailed(to address: PeerAddress, errno: CInt, bytes: Int) {
