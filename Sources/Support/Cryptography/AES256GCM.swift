@@ -24,12 +24,12 @@ package enum AES256GCM {
         authenticating associatedData: [UInt8]
     ) -> [UInt8]? {
         guard var state = makeContext(key: key, nonce: nonce, associatedData) else { return nil }
-        return [UInt8](unsafeUninitializedCapacity: plaintext.count + tagSize) { buffer, written in
-            guard let start = buffer.baseAddress else { return }
-            nettle_gcm_aes256_encrypt(&state, plaintext.count, start, plaintext)
-            nettle_gcm_aes256_digest(&state, tagSize, start + plaintext.count)
-            written = plaintext.count + tagSize
+        var sealed: [UInt8] = Array(repeating: 0, count: plaintext.count + tagSize)
+        sealed.withUnsafeMutableBufferPointer { buffer in
+            nettle_gcm_aes256_encrypt(&state, plaintext.count, buffer.baseAddress, plaintext)
+            nettle_gcm_aes256_digest(&state, tagSize, buffer.baseAddress?.advanced(by: plaintext.count))
         }
+        return sealed
     }
 
     /// Decrypts the output of ``seal(_:key:nonce:authenticating:)``; nil if authentication fails.
@@ -43,14 +43,18 @@ package enum AES256GCM {
             return nil
         }
         let count = sealed.count - tagSize
-        let plaintext = [UInt8](unsafeUninitializedCapacity: count) { buffer, written in
-            guard let start = buffer.baseAddress else { return }
-            sealed.withUnsafeBufferPointer { nettle_gcm_aes256_decrypt(&state, count, start, $0.baseAddress) }
-            written = count
+        // The expected tag follows the plaintext, as the received one follows the ciphertext.
+        var output: [UInt8] = Array(repeating: 0, count: sealed.count)
+        let isAuthentic: Bool = sealed.withUnsafeBufferPointer { sealed in
+            output.withUnsafeMutableBufferPointer { output in
+                guard let source = sealed.baseAddress, let target = output.baseAddress else { return false }
+                nettle_gcm_aes256_decrypt(&state, count, target, source)
+                nettle_gcm_aes256_digest(&state, tagSize, target + count)
+                return nettle_memeql_sec(source + count, target + count, tagSize) != 0
+            }
         }
-        var tag = [UInt8](repeating: 0, count: tagSize)
-        nettle_gcm_aes256_digest(&state, tagSize, &tag)
-        return constantTimeEqual(tag, Array(sealed.suffix(tagSize))) ? plaintext : nil
+        output.removeLast(tagSize)
+        return isAuthentic ? output : nil
     }
 
     private static func makeContext(key: SymmetricKey, nonce: [UInt8], _ associatedData: [UInt8]) -> gcm_aes256_ctx? {

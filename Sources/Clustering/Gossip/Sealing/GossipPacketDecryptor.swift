@@ -26,6 +26,9 @@ package struct GossipPacketDecryptor: Sendable {
     /// The maximum number of senders with replay state, four times the member limit.
     package static let maxSenders = 4_096
 
+    /// A sender's cluster key, its derived key if that is cached, and the latest epoch known for its name.
+    private typealias KnownSender = (key: ClusterKey, derivedKey: SymmetricKey?, latestEpoch: UInt64?)
+
     private var localIdentity: MemberIdentity
     private let context: PacketAEADContext
     private let maxFrameSize: Int
@@ -103,7 +106,7 @@ package struct GossipPacketDecryptor: Sendable {
         -> PacketDropReason?
     {
         do throws(PacketDropReason) {
-            _ = try validateHeader(bytes, as: kind, respondingTo: request)
+            _ = try validate(SealedMessageHeader.parse(bytes).header, as: kind, respondingTo: request)
             return nil
         } catch {
             return error
@@ -114,15 +117,14 @@ package struct GossipPacketDecryptor: Sendable {
         -> PacketDecryptionResult
     {
         do throws(PacketDropReason) {
-            let (header, size, key) = try validateHeader(bytes, as: kind, respondingTo: request)
+            let (header, size) = try SealedMessageHeader.parse(bytes)
+            let sender: KnownSender? = try validate(header, as: kind, respondingTo: request)
             let mark = SealedMessageID(sender: header.sender, counter: header.nonceCounter)
-            guard let key else { return .opened(payload: Array(bytes[size...]), kind: header.kind, mark: mark) }
+            guard let (key, derivedKey, latest) = sender else {
+                return .opened(payload: Array(bytes[size...]), kind: header.kind, mark: mark)
+            }
             guard bytes.count >= size + SealedMessageHeader.tagSize else { throw .malformed }
-            let latest = latestEpoch(ofNode: header.sender.name)
-            let isLatest = header.sender.epoch == latest
-            let derived =
-                (isLatest ? replayProtection[header.sender.name]?.derivedKeys[key.id] : nil)
-                ?? GossipCipher.deriveKey(key, sender: header.sender)
+            let derived: SymmetricKey = derivedKey ?? GossipCipher.deriveKey(key, sender: header.sender)
             let authentic = context.associatedData(for: header.kind, respondingTo: request) + bytes[..<size]
             guard
                 let payload = GossipCipher.open(bytes[size...], key: derived, header: header, authenticating: authentic)
@@ -137,13 +139,12 @@ package struct GossipPacketDecryptor: Sendable {
         }
     }
 
-    /// Runs the header checks that need no cryptography.
-    private func validateHeader(
-        _ bytes: [UInt8],
+    /// Runs the header checks that need no cryptography; returns nil in an insecure cluster.
+    private func validate(
+        _ header: SealedMessageHeader,
         as kind: SealedMessageKind,
         respondingTo request: SealedMessageID?
-    ) throws(PacketDropReason) -> (header: SealedMessageHeader, size: Int, key: ClusterKey?) {
-        let (header, size) = try SealedMessageHeader.parse(bytes)
+    ) throws(PacketDropReason) -> KnownSender? {
         guard header.kind == kind else { throw .malformed }
         switch security {
         case .insecure:
@@ -152,23 +153,17 @@ package struct GossipPacketDecryptor: Sendable {
                 throw .badSeal
             }
             guard header.sender != localIdentity || kind != .packet else { throw .fromSelf }
-            return (header, size, nil)
+            return nil
         case .sealed(let ring):
             guard header.isSealed else { throw .unsealed }
             guard let key = ring[header.keyID] else { throw .unknownKey }
             guard header.sender != localIdentity || kind != .packet else { throw .fromSelf }
-            if let senderState = replayProtection[header.sender.name], senderState.epoch == header.sender.epoch,
-                !senderState.isFresh(header.kind, header.nonceCounter, now: now)
-            {
-                throw .replayed
-            }
-            return (header, size, key)
+            let state: ReplayProtectionTable.SenderState? = replayProtection[header.sender.name]
+            let isLocalName: Bool = header.sender.name == localIdentity.name
+            let latest: UInt64? = isLocalName ? max(state?.epoch ?? 0, localIdentity.epoch) : state?.epoch
+            guard let state, state.epoch == header.sender.epoch else { return (key, nil, latest) }
+            guard state.isFresh(header.kind, header.nonceCounter, now: now) else { throw .replayed }
+            return (key, state.derivedKey?.id == header.keyID ? state.derivedKey?.key : nil, latest)
         }
-    }
-
-    /// The latest epoch (process start time) known for the node with this name.
-    private func latestEpoch(ofNode name: String) -> UInt64? {
-        let lastSeenEpoch = replayProtection[name]?.epoch
-        return name == localIdentity.name ? max(lastSeenEpoch ?? 0, localIdentity.epoch) : lastSeenEpoch
     }
 }

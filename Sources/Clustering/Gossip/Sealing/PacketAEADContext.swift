@@ -17,7 +17,11 @@ struct PacketAEADContext: Sendable {
     ///
     /// Every field is fixed-length or length-prefixed, so the encoding is unambiguous.
     func associatedData(for kind: SealedMessageKind, respondingTo request: SealedMessageID?) -> [UInt8] {
-        var bytes: [UInt8] = [kind.rawValue, UInt8(truncatingIfNeeded: clusterNameBytes.count)]
+        var bytes: [UInt8] = []
+        // The caller appends the message's header.
+        bytes.reserveCapacity(clusterNameBytes.count + SealedMessageHeader.maxSize)
+        bytes.append(kind.rawValue)
+        bytes.append(UInt8(truncatingIfNeeded: clusterNameBytes.count))
         bytes += clusterNameBytes
         guard let request else { return bytes }
         bytes.append(UInt8(truncatingIfNeeded: request.sender.name.utf8.count))
@@ -72,6 +76,7 @@ enum GossipCipher {
     /// Each kind counts separately, so the counter alone would not be unique.
     private static func nonce(_ header: SealedMessageHeader) -> [UInt8] {
         var bytes: [UInt8] = []
+        bytes.reserveCapacity(AES256GCM.nonceSize)
         bytes.appendBigEndian(UInt32(header.kind.rawValue))
         bytes.appendBigEndian(header.nonceCounter)
         return bytes

@@ -9,12 +9,10 @@ struct ReplayProtectionTable: Sendable {
     /// The state for one sender's latest epoch.
     struct SenderState: Sendable {
         let epoch: UInt64
-        /// The anti-replay window for each message kind.
-        ///
-        /// Responses need none, because each authenticates only against its own request.
-        private var replayWindows: [SealedMessageKind: ReplayWindow] = [:]
-        /// The sender's derived encryption keys, one for each cluster key that it has used.
-        var derivedKeys: [ClusterKeyID: SymmetricKey] = [:]
+        /// The anti-replay windows; responses need none, because each authenticates only against its own request.
+        private var (packets, requests): (ReplayWindow, ReplayWindow) = (ReplayWindow(), ReplayWindow())
+        /// The sender's derived encryption key for the cluster key that it used last.
+        var derivedKey: (id: ClusterKeyID, key: SymmetricKey)?
         /// A logical timestamp of the sender's last accepted payload, used for LRU eviction.
         fileprivate var lastUse: UInt64 = 0
 
@@ -24,14 +22,25 @@ struct ReplayProtectionTable: Sendable {
 
         /// Whether a packet is not a replay: its counter is unseen and, if `now` is given, it did not arrive long after newer ones.
         func isFresh(_ kind: SealedMessageKind, _ counter: UInt64, now: Duration?) -> Bool {
-            guard let window = replayWindows[kind] else { return true }
+            guard kind != .response else { return true }
+            let window: ReplayWindow = kind == .packet ? packets : requests
             return window.isFresh(counter)
                 && !(now.map { window.arrivedTooLateToBeReordered(counter, now: $0) } ?? false)
         }
 
-        fileprivate mutating func markSeen(_ kind: SealedMessageKind, _ counter: UInt64, now: Duration?) {
-            guard kind != .response else { return }
-            replayWindows[kind, default: ReplayWindow()].markSeen(counter, now: now)
+        fileprivate mutating func markSeen(
+            _ header: SealedMessageHeader,
+            key: SymmetricKey,
+            now: Duration?,
+            lruClock: UInt64
+        ) {
+            if epoch != header.sender.epoch { self = SenderState(epoch: header.sender.epoch) }
+            (lastUse, derivedKey) = (lruClock, (header.keyID, key))
+            switch header.kind {
+            case .packet: packets.markSeen(header.nonceCounter, now: now)
+            case .request: requests.markSeen(header.nonceCounter, now: now)
+            case .response: break
+            }
         }
     }
 
@@ -54,28 +63,18 @@ struct ReplayProtectionTable: Sendable {
     mutating func markSeen(_ header: SealedMessageHeader, key: SymmetricKey, now: Duration?) {
         lruClock &+= 1
         let name = header.sender.name
-        if statesByNodeName[name] == nil { evictIfFull() }
-        if statesByNodeName[name]?.epoch != header.sender.epoch {
-            statesByNodeName[name] = SenderState(epoch: header.sender.epoch)
-        }
-        statesByNodeName[name]?.lastUse = lruClock
-        statesByNodeName[name]?.markSeen(header.kind, header.nonceCounter, now: now)
-        if statesByNodeName[name]?.derivedKeys[header.keyID] == nil {
-            statesByNodeName[name]?.derivedKeys[header.keyID] = key
-        }
+        if statesByNodeName.count >= maxSenders, statesByNodeName[name] == nil { evictLeastRecentSender() }
+        statesByNodeName[name, default: SenderState(epoch: header.sender.epoch)]
+            .markSeen(header, key: key, now: now, lruClock: lruClock)
     }
 
     /// Discards the per-sender derived keys after the cluster keys change, keeping the replay protection state.
     mutating func clearDerivedKeys() {
-        for name in Array(statesByNodeName.keys) { statesByNodeName[name]?.derivedKeys = [:] }
+        for name in Array(statesByNodeName.keys) { statesByNodeName[name]?.derivedKey = nil }
     }
 
-    private mutating func evictIfFull() {
-        guard statesByNodeName.count >= maxSenders,
-            let silent = statesByNodeName.min(by: { $0.value.lastUse < $1.value.lastUse })
-        else {
-            return
-        }
+    private mutating func evictLeastRecentSender() {
+        guard let silent = statesByNodeName.min(by: { $0.value.lastUse < $1.value.lastUse }) else { return }
         statesByNodeName[silent.key] = nil
     }
 }

@@ -47,9 +47,12 @@ package struct SealedMessageHeader: Sendable, Equatable {
         let version = bytes[4]
         guard version == encryptedVersionByte || version == unencryptedVersionByte else { throw .unsupportedVersion }
         let size = fixedSize + Int(bytes[10])
-        guard let kind = SealedMessageKind(rawValue: bytes[5]), size > fixedSize, bytes.count >= size,
-            let name = String(validating: bytes[11..<size - 16], as: UTF8.self)
-        else { throw .malformed }
+        guard let kind = SealedMessageKind(rawValue: bytes[5]), size > fixedSize, bytes.count >= size else {
+            throw .malformed
+        }
+        // Decoding changes invalid UTF-8, and is much faster than `String(validating:as:)`.
+        let name: String = String(decoding: bytes[11..<size - 16], as: UTF8.self)
+        guard name.utf8.elementsEqual(bytes[11..<size - 16]) else { throw .malformed }
         let header = SealedMessageHeader(
             kind: kind,
             isSealed: version == encryptedVersionByte,
