@@ -36,13 +36,13 @@ extension BackendHealthConsensus {
 
     /// The other members' health reports, excluding those that a local check has contradicted.
     var peerReports: [StoredReport] {
-        storedReports.filter { !$0.isContradictedLocally && $0.member != nodeName }
+        storedReports.keeping { !$0.isContradictedLocally && $0.member != nodeName }
     }
 
     /// Returns the health reports that decide the backend's state: those from the members assigned to check it or, if
     /// there are none, all reports.
     static func reportsThatDecideState(among reports: [StoredReport]) -> [StoredReport] {
-        let checkers = reports.filter(\.isFromAssignedChecker)
+        let checkers = reports.keeping { $0.isFromAssignedChecker }
         return checkers.isEmpty ? reports : checkers
     }
 
@@ -97,4 +97,9 @@ extension BackendHealthConsensus {
         }
         if isChanged { chooseHealthCheckingMembers() }
     }
+}
+
+extension [BackendHealthConsensus.StoredReport] {
+    /// Filters without copying if all reports pass, as they do for nearly every report that a member repeats.
+    func keeping(_ isKept: (Element) -> Bool) -> Self { allSatisfy(isKept) ? self : filter(isKept) }
 }

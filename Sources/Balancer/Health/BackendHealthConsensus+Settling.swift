@@ -90,7 +90,9 @@ extension BackendHealthConsensus {
     private mutating func updateUpSince(_ reports: [StoredReport]) {
         adoptBackendUpSince(fromPeerReports: reports)
         let own = storedReports.filter { $0.member == self.nodeName }
-        let votes = Self.reportsThatDecideState(among: reports + own).filter { !didPeerSeeBackendUpMuchLater($0) }
+        let votes = Self.reportsThatDecideState(among: own.isEmpty ? reports : reports + own).keeping {
+            !didPeerSeeBackendUpMuchLater($0)
+        }
         if votes.contains(where: \.result.isUp) {
             upSince = Self.uptimeStartByMajority(of: votes)
         } else if let own = own.first {
@@ -123,7 +125,7 @@ extension BackendHealthConsensus {
     ///
     /// The result is nil if most of them never saw it come up.
     private static func uptimeStartByMajority(of votes: [StoredReport]) -> Duration? {
-        let up = votes.filter(\.result.isUp)
+        let up = votes.keeping { $0.result.isUp }
         let starts = up.compactMap(\.upSince).sorted()
         // Find the time at which a majority of members had seen the backend come up. Without a majority, use the latest
         // time at which any member did.

@@ -50,7 +50,7 @@ struct GossipTrafficCounters {
         }
     }
 
-    private struct Key: Hashable {
+    private struct Key: Equatable {
         var direction: GossipTrafficCount.Direction
         var transport: GossipTrafficCount.Transport
         var outcome: Outcome
@@ -65,7 +65,8 @@ struct GossipTrafficCounters {
             + outgoing.map { Key(direction: .out, transport: transport, outcome: $0) }
     }
 
-    private var counts: [Key: (packets: UInt64, bytes: UInt64)] = [:]
+    /// The combinations that have occurred, which are so few that a linear search beats hashing.
+    private var counts: [(key: Key, packets: UInt64, bytes: UInt64)] = []
 
     /// Counts one packet, frame or connection.
     mutating func record(
@@ -75,13 +76,15 @@ struct GossipTrafficCounters {
         bytes: Int
     ) {
         let key = Key(direction: direction, transport: transport, outcome: outcome)
-        self.counts[key, default: (0, 0)].packets &+= 1
-        self.counts[key, default: (0, 0)].bytes &+= UInt64(max(0, bytes))
+        let index: Int = self.counts.firstIndex { $0.key == key } ?? self.counts.count
+        if index == self.counts.count { self.counts.append((key, 0, 0)) }
+        self.counts[index].packets &+= 1
+        self.counts[index].bytes &+= UInt64(max(0, bytes))
     }
 
     var snapshot: [GossipTrafficCount] {
         Self.keys.map { key in
-            let (packets, bytes) = self.counts[key] ?? (0, 0)
+            let (_, packets, bytes) = self.counts.first { $0.key == key } ?? (key, 0, 0)
             return GossipTrafficCount(
                 direction: key.direction,
                 transport: key.transport,

@@ -18,21 +18,22 @@ struct MemberLoadTable {
     }
 
     mutating func receive(_ report: LoadReport, from member: MemberIdentity) {
-        if self.loadsByMemberName[member.name]?.identity == member {
-            self.loadsByMemberName[member.name]?.receive(report)
-        }
+        if let index = self.index(of: member) { self.loadsByMemberName.values[index].receive(report) }
     }
 
     /// Clears the load of a member that is gone.
     mutating func clearLoad(of member: MemberIdentity) {
-        if self.loadsByMemberName[member.name]?.identity == member { self.loadsByMemberName[member.name]?.clear() }
+        if let index = self.index(of: member) { self.loadsByMemberName.values[index].clear() }
     }
 
     /// Records that an authentic message came from a member.
     mutating func markSeen(_ sender: MemberIdentity) {
-        if self.loadsByMemberName[sender.name]?.identity == sender {
-            self.loadsByMemberName[sender.name]?.lastSeenAt = Duration.uptime
-        }
+        if let index = self.index(of: sender) { self.loadsByMemberName.values[index].lastSeenAt = Duration.uptime }
+    }
+
+    private func index(of member: MemberIdentity) -> [String: MemberLoad].Index? {
+        guard let index = self.loadsByMemberName.index(forKey: member.name) else { return nil }
+        return self.loadsByMemberName.values[index].identity.epoch == member.epoch ? index : nil
     }
 
     func memberReports(for members: [ClusterView.Member], local: MemberIdentity) -> [ClusterReport.Member] {

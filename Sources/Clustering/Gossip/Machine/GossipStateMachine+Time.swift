@@ -35,7 +35,9 @@ extension GossipStateMachine {
     mutating func advanceClock(to now: GossipTime) {
         time = max(now.monotonic, time)
         wallMilliseconds = now.wallMilliseconds
-        guard lifecycle == .running, let scheduledWakeAt = timers.scheduledWakeAt else { return }
+        guard lifecycle == .running, let scheduledWakeAt = timers.scheduledWakeAt, time > scheduledWakeAt else {
+            return
+        }
         let late = time - scheduledWakeAt
         if late > processStallThreshold {
             recoverFromStall()
