@@ -50,8 +50,8 @@ extension GossipStateMachineDriver {
         >
     {
         guard self.lifecycle == .running else { return self.eventLoop.makeSucceededFuture([]) }
-        let members = (self.view?.liveMembers ?? []).filter { member in
-            member.identity != self.localIdentity && names?.contains(member.identity.name) != false
+        let members = (self.view?.members ?? []).filter { member in
+            member.isLive && member.identity != self.localIdentity && names?.contains(member.identity.name) != false
         }
         return self.peerQueryClient.query(members, query, topic: topic, usesLongTimeout: usesLongTimeout)
     }

@@ -29,6 +29,8 @@ final class MemberRPC: Sendable {
         var view: ClusterView?
         /// The members that were unready when they were last seen not draining.
         var unready: Set<MemberIdentity> = []
+        /// The sorted names of the other live members that support topics.
+        var peers: [String] = []
     }
 
     private let configuredNodeName: String
@@ -47,6 +49,7 @@ final class MemberRPC: Sendable {
                 $0.metadata.isDraining ? state.unready.contains($0.identity) : !$0.metadata.isReady
             }
             (state.view, state.unready) = (view, Set(unready.map(\.identity)))
+            state.peers = Self.members(of: view, supporting: GossipProtocolVersion.firstWithQueryTopics)
         }
     }
 
@@ -98,11 +101,16 @@ final class MemberRPC: Sendable {
     /// The sorted names of the live members that can receive confidential RPC requests.
     var membersWithEncryptedRPC: [String] { self.hasClusterKey ? self.membersSupportingRPC : [] }
 
-    private var membersSupportingRPC: [String] { self.members(supporting: GossipProtocolVersion.firstWithQueryTopics) }
+    private var membersSupportingRPC: [String] { self.state.withLockedValue { $0.peers } }
 
     /// The sorted names of the other live members that have announced at least this protocol version.
     func members(supporting version: UInt8) -> [String] {
-        self.liveMembers.filter { $0.protocolNumber ?? 0 >= version }.map(\.identity.name)
+        self.state.withLockedValue { $0.view }.map { Self.members(of: $0, supporting: version) } ?? []
+    }
+
+    private static func members(of view: ClusterView, supporting version: UInt8) -> [String] {
+        view.liveMembers.filter { $0.identity.name != view.localIdentity.name && $0.protocolNumber ?? 0 >= version }
+            .map(\.identity.name)
     }
 
     /// Returns the names of the live members that did not respond.
@@ -142,7 +150,7 @@ final class MemberRPC: Sendable {
         expecting responseType: Response.Type
     ) async -> [String: Response] {
         let peers = topic.isConfidential ? self.membersWithEncryptedRPC : self.membersSupportingRPC
-        let targets = Set(peers).intersection(memberNames ?? peers)
+        let targets: Set<String> = memberNames.map { Set($0).intersection(peers) } ?? Set(peers)
         guard !targets.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
         var responses: [String: Response] = [:]
         for reply in await cluster.queryPeers(

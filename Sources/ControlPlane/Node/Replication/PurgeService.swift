@@ -18,6 +18,10 @@ final class PurgeService: Service {
         var machine: PurgeStateMachine = PurgeStateMachine(sender: .random(in: .min ... .max))
         /// The tasks that wait for confirmations.
         var waiters: [AsyncStream<Void>.Continuation] = []
+        /// The members and the local name that the state machine was last given.
+        var view: (members: [ClusterView.Member], localName: String) = ([], "")
+        /// The times at which a task will look for due calls; calls that start together share one.
+        var timers: Set<Duration> = []
         var purges: [Source: Int] = [:]
         var resets: Int = 0
         var logThrottle: LogThrottle<Source> = LogThrottle()
@@ -147,13 +151,16 @@ final class PurgeService: Service {
             on: [member],
             expecting: PurgeMessage.self
         )[member]
-        let next: Duration = self.state.withLockedValue { state in
+        let (next, hasTimer): (Duration, Bool) = self.state.withLockedValue { state in
             let effect = state.machine.finishCall(to: member, response: response, now: .now - self.start)
             self.apply(effect, &state)
-            return state.machine.nextCallTime(to: member)
+            let next: Duration = state.machine.nextCallTime(to: member)
+            return (next, !state.timers.insert(next).inserted)
         }
         self.notifyWaiters()
+        guard !hasTimer else { return }
         try? await Task.sleep(until: self.start + next)
+        self.state.withLockedValue { _ = $0.timers.remove(next) }
         self.wakeups.continuation.yield()
     }
 
@@ -177,12 +184,14 @@ final class PurgeService: Service {
 
     private func withCurrentMembers<Value>(_ body: (inout State) -> Value) -> Value {
         self.state.withLockedValue { state in
-            let members: [PurgeStateMachine.Member] = self.rpc.allMembers.map { member in
+            let view: (members: [ClusterView.Member], localName: String) = (self.rpc.allMembers, self.rpc.localNodeName)
+            guard exchange(&state.view, with: view) != view else { return body(&state) }
+            let members: [PurgeStateMachine.Member] = view.members.map { member in
                 let isOld: Bool = member.protocolNumber ?? .max < GossipProtocolVersion.firstWithPurges
                 let (name, epoch) = (member.identity.name, member.identity.epoch)
                 return .init(name: name, epoch: epoch, isLive: member.isLive, mayCache: member.state != .left && !isOld)
             }
-            state.machine.setMembers(members, localName: self.rpc.localNodeName)
+            state.machine.setMembers(members, localName: view.localName)
             return body(&state)
         }
     }
