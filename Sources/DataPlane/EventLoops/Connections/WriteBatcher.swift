@@ -10,7 +10,7 @@ final class WriteBatcher {
     /// The maximum size of a batched write in bytes.
     ///
     /// For larger writes, the copy into the batch costs more than batching saves.
-    static let maxWriteSize: Int = 4_096
+    static let maxWriteSize: Int = 8_192
     /// The maximum total size of a batch in bytes.
     static let maxBatchBytes: Int = 49_152
     /// The maximum nanoseconds that batched writes are delayed while the event loop is still handling events.
