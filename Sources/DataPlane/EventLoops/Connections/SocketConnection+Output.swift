@@ -121,9 +121,11 @@ extension SocketConnection {
         self.sendBatchedWriteIfAny()
         guard self.acceptsWrites, !self.isConnecting else { return .full }
         guard self.output.queue.isEmpty, !self.output.isSendBufferFull else { return self.pauseSendFileUntilWritable() }
-        self.limitSendBuffer(before: byteRange.count)
+        // The kernel may enlarge the send buffer during a call, and a budget is checked only between calls.
+        let count: Int = min(byteRange.count, self.loop.socketBufferBudget?.isLimited == true ? 256 << 10 : .max)
+        self.limitSendBuffer(before: count)
         var offset = off_t(byteRange.lowerBound)
-        let sent = sendfile(self.socket, file.descriptor, &offset, byteRange.count)
+        let sent = sendfile(self.socket, file.descriptor, &offset, count)
         guard sent < 0 else { return sent > 0 ? .sent(sent) : .failed }
         switch errno {
         case EINTR: return .sent(0)

@@ -7,7 +7,7 @@ import NIOCore
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class FileResponseBody: ResponseBodySource, @unchecked Sendable {
-    /// The maximum number of file bytes sent to the client or prefetched from disk at a time.
+    /// The maximum number of file bytes looked up in the page cache or read from disk at a time.
     private static let maxChunkSize = 262_144
     /// The number of bytes passed to a body filter at a time.
     private static let maxChunkSizeForBodyFilter = 65_536
@@ -35,21 +35,25 @@ final class FileResponseBody: ResponseBodySource, @unchecked Sendable {
         self.stream = stream
         stream.restartIdleTimeout()
         let filter = stream.filter
+        let chunkSize: Int = filter == nil ? Self.maxChunkSize : Self.maxChunkSizeForBodyFilter
+        var cachedEnd: Int?
         for _ in 0..<Self.maxChunksPerEventLoopIteration {
             // Wait for the body filter first, since it may still hold data after the whole file has been read.
             guard filter?.hasPendingWork != true else { return }
             guard !self.remainingRange.isEmpty else { return stream.finish() }
             guard stream.isWritable else { return }
-            let chunk = self.remainingRange.prefix(filter == nil ? Self.maxChunkSize : Self.maxChunkSizeForBodyFilter)
+            let chunk = self.remainingRange.prefix(chunkSize)
             guard !self.file.isOnNetworkFileSystem else { return self.sendFromDiskQueue(chunk, to: stream) }
-            guard chunk.upperBound <= self.prefetchedEndOffset || self.file.isInPageCache(upTo: chunk.upperBound) else {
+            if cachedEnd == chunk.lowerBound { break }
+            guard let end = cachedEnd ?? self.endOfCachedChunks(size: chunkSize) else {
                 return self.prefetch(chunk, for: stream)
             }
+            cachedEnd = end
             if filter != nil {
                 guard self.send(Self.read(chunk, of: self.file), to: stream) else { return }
                 continue
             }
-            switch stream.send(self.file, chunk) {
+            switch stream.send(self.file, chunk.lowerBound..<end) {
             case .sent(let count): self.remainingRange = self.remainingRange.dropFirst(count)
             case .full: return
             // The file is now shorter than the Content-Length already sent.
@@ -57,6 +61,17 @@ final class FileResponseBody: ResponseBodySource, @unchecked Sendable {
             }
         }
         stream.worker.eventLoop.execute { self.resumeIfOpen() }
+    }
+
+    /// Returns the offset up to which this iteration's chunks are in the page cache, or nil if the first is not.
+    private func endOfCachedChunks(size: Int) -> Int? {
+        var end: Int?
+        for count in 1...Self.maxChunksPerEventLoopIteration where end != self.remainingRange.upperBound {
+            let next: Int = self.remainingRange.prefix(count * size).upperBound
+            guard next <= self.prefetchedEndOffset || self.file.isInPageCache(upTo: next) else { break }
+            end = next
+        }
+        return end
     }
 
     /// Reads a chunk, or returns nil if the file was truncated or cannot be read.
