@@ -16,7 +16,7 @@ package struct Preconditions: Sendable {
         self.range = isHeadRequest ? [] : header("range")
         self.ifRange = self.range.isEmpty ? [] : header("if-range")
         let all = [self.ifMatch, self.ifNoneMatch, self.ifModifiedSince, self.ifUnmodifiedSince, self.range]
-        if all.allSatisfy(\.isEmpty) { return nil }
+        if all.allSatisfy({ $0.isEmpty }) { return nil }
     }
 
     package enum Outcome: Equatable, Sendable {

@@ -22,9 +22,7 @@ package struct WallClock {
 
     /// Formats a time in Unix seconds as an HTTP date.
     package static func httpDate(unixSeconds seconds: Int) -> String {
-        var clock = Self()
-        clock.updateFormattedStrings(unixSeconds: seconds)
-        return clock.httpDate
+        self.format(seconds, as: "%a, %d %b %04Y %H:%M:%S GMT")
     }
 
     /// Refreshes the cached date strings and returns the milliseconds within the current second, 0 to 999.
@@ -52,27 +50,19 @@ package struct WallClock {
     /// Seconds since 1970, clamped to 32 bits.
     package static var unixSeconds: UInt32 { UInt32(clamping: Self.unixMilliseconds / 1_000) }
 
-    private static let weekdayNames = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"]
-    private static let monthNames = [
-        "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
-    ]
-
     private mutating func updateFormattedStrings(unixSeconds second: time_t) {
         self.formattedUnixSecond = second
-        var seconds = second
-        var parts = tm()
+        self.httpDate = Self.httpDate(unixSeconds: second)
+        self.commonLogTimestamp = Self.format(second, as: "%d/%b/%04Y:%H:%M:%S +0000")
+        self.rfc3339Timestamp = Self.format(second, as: "%04Y-%m-%dT%H:%M:%S")
+    }
+
+    /// Formats a time in UTC; the names are English, because Apus never sets a locale.
+    private static func format(_ unixSeconds: time_t, as format: String) -> String {
+        var (seconds, parts): (time_t, tm) = (unixSeconds, tm())
         gmtime_r(&seconds, &parts)
-        func zeroPadded(_ value: CInt, _ width: Int = 2) -> String {
-            let text = String(value)
-            return String(repeating: "0", count: max(0, width - text.count)) + text
-        }
-        let clock = "\(zeroPadded(parts.tm_hour)):\(zeroPadded(parts.tm_min)):\(zeroPadded(parts.tm_sec))"
-        let day = zeroPadded(parts.tm_mday)
-        let year = zeroPadded(parts.tm_year + 1_900, 4)
-        let weekday = Self.weekdayNames[Int(parts.tm_wday)]
-        let month = Self.monthNames[Int(parts.tm_mon)]
-        self.httpDate = "\(weekday), \(day) \(month) \(year) \(clock) GMT"
-        self.commonLogTimestamp = "\(day)/\(month)/\(year):\(clock) +0000"
-        self.rfc3339Timestamp = "\(year)-\(zeroPadded(parts.tm_mon + 1))-\(day)T\(clock)"
+        var text: [UInt8] = Array(repeating: 0, count: 64)
+        let count: Int = strftime(&text, text.count, format, &parts)
+        return String(decoding: text[..<count], as: UTF8.self)
     }
 }
