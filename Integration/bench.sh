@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares Apus with HAProxy and nginx from Debian and Envoy from PyPI on this machine. Measures CPU time, throughput and latency in
-# rounds that give each proxy the same load in turn. Also measures memory, heap allocations, and the benefit and overhead of clustering.
+# rounds that give each proxy the same load in turn. Also measures memory, heap allocations, and the benefit of clustering.
 # Absolute figures depend on the machine, so compare the ratios. Running all cases takes over half an hour.
 #
 #   Integration/bench.sh [CASE...]    measures all cases, or those named; `tcp` selects all that begin with `tcp-`
@@ -11,6 +11,9 @@
 #   Integration/bench.sh --degraded   compares failures and latency with sick and overloaded backends, in three minutes
 #   Integration/bench.sh --priorities compares queue priorities in a cluster and in independent HAProxies, in five minutes
 #   Integration/bench.sh --rooms      counts the WebSocket rooms that a cluster and three HAProxy peers split, in ten minutes
+#   Integration/bench.sh --cluster-cost
+#                                     measures each node's CPU time and connections in clusters of 4 and 16, beside APUS_OLD if it
+#                                     is set, in six minutes per program; add --help for its options
 #   Integration/bench.sh --instructions [CASE...]
 #                                     counts instructions per request beside APUS_OLD, and fails at 5 % more, or above --limit
 #
@@ -85,7 +88,6 @@ CASES=(
     "idle-page-h2|connection|memory of idle HTTP/2 connections with TLS that have loaded a page"
     "allocations|request|heap allocations"
     "cluster-worth||uneven traffic across nodes, backends with one worker each, exponential service times"
-    "cluster-cost||idle nodes of a cluster"
 )
 
 usage() {
@@ -164,7 +166,6 @@ run_case() {
         idle-page-h2) SCHEME=https measure_idle_memory h2 "$((IDLE_CONNECTIONS / 10))" "$WORK/www" /64k ;;
         allocations) count_allocations ;;
         cluster-worth) measure_cluster_worth ;;
-        cluster-cost) measure_cluster_cost ;;
     esac
 }
 
@@ -218,6 +219,7 @@ RESULTS=${APUS_BENCH_OUTPUT:-$APUS_ROOT/.build-bench/$(date +%Y-%m-%d-%H%M%S)}
 if [[ ${1:-} == --balancing ]]; then compare_balancing compare.py --output "$RESULTS" "${@:2}"; fi
 if [[ ${1:-} == --priorities ]]; then compare_balancing priorities.py "${@:2}"; fi
 if [[ ${1:-} == --rooms ]]; then compare_balancing rooms.py "${@:2}"; fi
+if [[ ${1:-} == --cluster-cost ]]; then compare_balancing cost.py "${@:2}"; fi
 
 # shellcheck source-path=SCRIPTDIR source=support/bench_instructions.sh
 source "$APUS_ROOT/Integration/support/bench_instructions.sh"
@@ -228,7 +230,7 @@ COUNTS='' QUICK='' SLICES='' LIMIT='' PEERS='' SELECTED=()
 while (($# > 0)); do
     case $1 in
         --list) list_cases && exit ;;
-        --balancing | --degraded | --priorities | --rooms) die "$1 must be the first argument" ;;
+        --balancing | --cluster-cost | --degraded | --priorities | --rooms) die "$1 must be the first argument" ;;
         --quick) QUICK=yes ;;
         --instructions) COUNTS=yes ;;
         --slices) SLICES=yes ;;

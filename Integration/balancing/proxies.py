@@ -24,6 +24,7 @@ class BenchmarkError(Exception):
 class Setup:
     is_apus: bool
     nodes: int
+    program: str = APUS
 
     @property
     def label(self) -> str:
@@ -41,6 +42,7 @@ class Tuning:
 
     apus: dict[str, object] = field(default_factory=dict)
     apus_routes: list[object] = field(default_factory=list)
+    apus_pools: dict[str, object] = field(default_factory=dict)
     haproxy: str = ""
     envoy: dict[str, object] = field(default_factory=dict)
     envoy_route: dict[str, object] = field(default_factory=dict)
@@ -63,6 +65,7 @@ class ProxyGroup:
         self.backends = [f"{HOST}:{port}" for port in backend_ports]
         self.directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="apus-balancing-")))
         self.ports = [reserve_port(self.cleanup) for _ in range(setup.nodes)]
+        self.processes: list[subprocess.Popen[bytes]] = []
         self.start()
 
     def start(self) -> None:
@@ -77,6 +80,7 @@ class ProxyGroup:
         with (self.directory / "log").open("a") as log:
             process = self.cleanup.enter_context(subprocess.Popen([*command, path], stdout=log, stderr=log))
         self.cleanup.callback(process.kill)
+        self.processes.append(process)
 
     def start_haproxy(self) -> None:
         # Each process gets an equal part of the limit, rounded up because maxconn 0 means no limit.
@@ -107,16 +111,19 @@ class ProxyGroup:
                 "admin": {"address": f"unix:{self.directory}/{port}.sock"},
                 "health": {"address": f"{HOST}:0"},
                 "listeners": {"bench": {"address": f"{HOST}:{port}", "routes": [*self.tuning.apus_routes, {"pool": "bench"}]}},
-                "pools": {"bench": {**pool, **self.tuning.apus}},
+                "pools": {"bench": {**pool, **self.tuning.apus}, **self.tuning.apus_pools},
             }
-            self.spawn([APUS, "run", "--config"], f"{name}.yaml", json.dumps(configuration))
+            self.spawn([self.setup.program, "run", "--config"], f"{name}.yaml", json.dumps(configuration))
 
-    async def sees_all_members(self, port: int) -> bool:
+    async def admin_get(self, port: int, path: str) -> bytes:
         reader, writer = await asyncio.open_unix_connection(self.directory / f"{port}.sock")
-        writer.write(b"GET /v1/members HTTP/1.0\r\nHost: localhost\r\n\r\n")
+        writer.write(f"GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n".encode())
         body = (await reader.read()).partition(b"\r\n\r\n")[2]
         writer.close()
-        members = json.loads(body).get("members", [])
+        return body
+
+    async def sees_all_members(self, port: int) -> bool:
+        members = json.loads(await self.admin_get(port, "/v1/members")).get("members", [])
         return len([member for member in members if member["state"] == "alive" and member["ready"]]) == self.setup.nodes
 
     async def wait_until_ready(self) -> None:

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The benchmark's cases about clusters: how much earlier clients get their answers, and what that costs; bench.sh sources it,
+# The benchmark's case about clusters: how much earlier clients get their responses; bench.sh sources it,
 # after bench_amounts.sh.
 
 # shellcheck source-path=SCRIPTDIR source=cluster.sh
@@ -13,8 +13,6 @@ BUSY_PERCENT=72
 # since it always knows what every backend is doing.
 declare -A FRONT_SHARES=([1]="100" [3]="80 15 5" [6]="50 20 12 9 6 3")
 CLUSTER_WARM_SECONDS=4
-# For how many seconds the costs of idle nodes are measured.
-COST_SECONDS=8
 
 declare -A GOSSIP=()
 
@@ -109,46 +107,4 @@ uneven_load() {
     note "$nodes: in flight at the busiest backend by the mean of all" "$3" \
         "$(jq '.max_over_mean * 100 | round / 100' "$WORK/workers.json")"
     stop_members
-}
-
-# CPU time and bytes of idle nodes, with a node that has no cluster beside them.
-measure_cluster_cost() {
-    local backends count BACKENDS
-    make_key
-    for backends in 20 200; do
-        start_many_backends "$backends"
-        start_members 1 alone
-        note_cost "a node by itself" "$backends"
-        for count in 3 10 20; do
-            start_members "$count"
-            note_cost "each of $count nodes" "$backends"
-        done
-        kill_group "$MANY_PID"
-    done
-}
-
-# Records the costs of the nodes that were started last while they are idle, and stops them: note_cost WHO BACKENDS
-note_cost() {
-    local ticks bytes count=${#MEMBERS[@]}
-    # Wait until the work of the start is over.
-    sleep 3
-    ticks=$(cpu_ticks "${MEMBER_PIDS[@]}" | awk '{ print $1 + $2 }')
-    bytes=$(bytes_sent)
-    sleep "$COST_SECONDS"
-    ticks=$(($(cpu_ticks "${MEMBER_PIDS[@]}" | awk '{ print $1 + $2 }') - ticks))
-    bytes=$(($(bytes_sent) - bytes))
-    note "$1: CPU time, % of a core" "$2 backends" \
-        "$(awk -v ticks="$ticks" -v nodes="$count" -v seconds="$COST_SECONDS" -v second="$(getconf CLK_TCK)" \
-            'BEGIN { printf "%.2f", 100 * ticks / second / seconds / nodes }')"
-    note "$1: sent to the others, KB/s" "$2 backends" \
-        "$(awk -v bytes="$bytes" -v nodes="$count" -v seconds="$COST_SECONDS" \
-            'BEGIN { printf "%.1f", bytes / 1000 / seconds / nodes }')"
-    stop_members
-}
-
-# The bytes that the nodes have sent to one another so far.
-bytes_sent() {
-    local name
-    for name in "${MEMBERS[@]}"; do admin "$name" /metrics; done |
-        awk '/^apus_cluster_bytes_total.*direction="out"/ { sum += $NF } END { printf "%d\n", sum }'
 }
