@@ -13,7 +13,7 @@ final class LimitEnforcer: @unchecked Sendable {
         let supervisor: PoolSupervisor
         let limits: [LocalConnectionLimit]
         var holdTime: ConnectionSlotHoldTimeMeter
-        var isLoggedAsSlow: Bool
+        var slowLinkLog: LimitExactnessLog
     }
 
     private let stateMachine = ConnectionLimitStateMachine()
@@ -26,7 +26,7 @@ final class LimitEnforcer: @unchecked Sendable {
     /// Caps how often the event loops of a saturated pool wake the control loop.
     private var controlLoopWakeBudget = SendBudget(interval: 500, burst: 64)
     private var timer: (at: Microseconds, task: Scheduled<Void>)?
-    private var loggedApproximateReason: InexactConnectionLimitReason?
+    private var exactnessLog: LimitExactnessLog = LimitExactnessLog()
 
     init(transport: DataPlanePeerMessageSender, logger: Logger) {
         (self.transport, self.logger) = (transport, logger)
@@ -88,7 +88,8 @@ final class LimitEnforcer: @unchecked Sendable {
             supervisor: supervisor,
             limits: limits,
             holdTime: previous?.holdTime ?? ConnectionSlotHoldTimeMeter(),
-            isLoggedAsSlow: previous?.isLoggedAsSlow ?? false
+            slowLinkLog: previous?.slowLinkLog
+                ?? LimitExactnessLog(metadata: ["pool": "\(supervisor.sharedPool.settings.name)"])
         )
         self.changedPools.insert(pool)
         self.scheduleStateMachineRun(at: 0)
@@ -135,13 +136,10 @@ final class LimitEnforcer: @unchecked Sendable {
             for (key, pool) in self.pools where !pool.supervisor.sharedPool.idleFlag.isIdle {
                 self.pools[key]?.holdTime.sample(pool.supervisor.backendList.backends.lazy.map(\.load), now: now)
                 self.changedPools.insert(key)
-                let isSlow: Bool = self.approximateLimitReason(of: key) == .slowLink
-                guard isSlow != pool.isLoggedAsSlow, self.stateMachine.approximateLimitReason == nil else { continue }
-                self.pools[key]?.isLoggedAsSlow = isSlow
-                self.logLimitExactness(
-                    approximateReason: isSlow ? .slowLink : nil,
-                    metadata: ["pool": "\(pool.supervisor.sharedPool.settings.name)"]
-                )
+                guard self.stateMachine.approximateLimitReason == nil else { continue }
+                let reason: InexactConnectionLimitReason? =
+                    self.approximateLimitReason(of: key) == .slowLink ? .slowLink : nil
+                self.pools[key]?.slowLinkLog.update(reason: reason, at: .microseconds(now), to: self.logger)
             }
         }
         if !self.changedPools.isEmpty, self.stateMachine.coordinatorIdentity != nil,
@@ -161,7 +159,10 @@ final class LimitEnforcer: @unchecked Sendable {
             if supervisor.sharedPool.connectionQuota != nil { self.changedPools.insert(pool) }
         }
         for (message, recipient) in output.packets { self.transport.send(message, to: recipient) }
-        self.logLimitExactnessChange()
+        if !self.pools.isEmpty {
+            let reason: InexactConnectionLimitReason? = self.stateMachine.approximateLimitReason
+            self.exactnessLog.update(reason: reason, at: .microseconds(now), to: self.logger)
+        }
         guard self.stateMachine.coordinatorIdentity != nil else { return }
         self.scheduleStateMachineRun(
             at: min(
@@ -212,24 +213,5 @@ final class LimitEnforcer: @unchecked Sendable {
             self?.advanceStateMachine()
         }
         self.timer = (time, task)
-    }
-
-    private func logLimitExactnessChange() {
-        guard !self.pools.isEmpty, self.stateMachine.approximateLimitReason != self.loggedApproximateReason else {
-            return
-        }
-        self.loggedApproximateReason = self.stateMachine.approximateLimitReason
-        self.logLimitExactness(approximateReason: self.loggedApproximateReason, metadata: [:])
-    }
-
-    private func logLimitExactness(approximateReason fallback: InexactConnectionLimitReason?, metadata: Logger.Metadata)
-    {
-        guard let fallback else {
-            return self.logger.notice("max_connections limits are exact again", metadata: metadata)
-        }
-        self.logger.warning(
-            "max_connections limits are approximate, so backends may receive more requests than their limit",
-            metadata: metadata.merging(["reason": "\(fallback.rawValue)"]) { $1 }
-        )
     }
 }
