@@ -96,11 +96,11 @@ extension ErrorMessageTests {
 
     static let addresses: [ErrorCase] = [
         ErrorCase(
-            Sample.address(":8080"),
+            Sample.address(":80800"),
             "6:14",
             """
-            listeners.web.address: must be an IP address with a port, or unix:PATH, got ":8080"; write \
-            0.0.0.0:8080 for all IPv4 addresses or "[::]:8080" for all addresses
+            listeners.web.address: must be an IP address with a port, or unix:PATH, got ":80800"; the port must be 0 \
+            to 65535
             """
         ),
         ErrorCase(

@@ -3,6 +3,11 @@ import Testing
 @testable import ApusConfiguration
 
 @Suite struct LoadTests {
+    @Test func onlyAListenerMayOmitItsHost() throws {
+        #expect(try load(Sample.address(#"":8080""#)).listeners[0].address == .ip("::", port: 8080))
+        #expect(throws: (any Error).self) { try load(Sample.address(#"":8080""#) + #"admin: {address: ":9901"}"#) }
+    }
+
     @Test func everyKeyOfTheExampleLoads() throws {
         let configuration = try load(Example.text)
         let node = Configuration.NodeSettings(

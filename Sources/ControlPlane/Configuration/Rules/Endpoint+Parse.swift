@@ -125,8 +125,10 @@ extension Endpoint {
 }
 
 extension ConfigurationValue {
-    func endpoint(for purpose: Endpoint.Purpose) -> Endpoint? {
-        guard let text = text(expecting: purpose.expectedFormat) else { return nil }
+    /// Reads an address; with a `defaultHost`, it may have the form `:PORT`.
+    func endpoint(for purpose: Endpoint.Purpose, defaultHost: String = "") -> Endpoint? {
+        guard var text = text(expecting: purpose.expectedFormat) else { return nil }
+        if text.hasPrefix(":"), !text.dropFirst().contains(":") { text = defaultHost + text }
         do throws(AddressParseError) {
             let endpoint = try Endpoint(text, for: purpose)
             if case .unix = endpoint { rejectIfFromDynamicSource() }

@@ -164,8 +164,9 @@ extension ConfigurationSection {
             }
             return name
         }
-        if self.field("socket") != nil { return (socket, readOptional("address") { $0.endpoint(for: .listening) }) }
-        return (nil, requiredField("address", hintIfMissing: purpose)?.endpoint(for: .listening))
+        func read(_ field: ConfigurationValue) -> Endpoint? { field.endpoint(for: .listening, defaultHost: "[::]") }
+        if self.field("socket") != nil { return (socket, readOptional("address") { read($0) }) }
+        return (nil, requiredField("address", hintIfMissing: purpose).flatMap(read))
     }
 }
 
