@@ -44,6 +44,17 @@ struct ConfigurationFileArgumentsTests {
         #expect(grown.pools.map(\.name) == ["a", "c", "d"])
     }
 
+    @Test("apus run suggests --listen and --to only if the default file is missing")
+    func missingDefault() throws {
+        let directory = try Self.directory()
+        let path = directory.path + "/apus.yaml"
+        let error = try #require(RunCommand.missingFileError(at: path))
+        #expect(error.hasPrefix("\(path): error: does not exist") && error.contains("--listen :8080 --to"))
+        try "".write(toFile: path, atomically: false, encoding: .utf8)
+        #expect(RunCommand.missingFileError(at: path) == nil)
+        _ = consume directory
+    }
+
     @Test("a symlink and its target count as one file")
     func links() throws {
         let directory = try Self.directory()

@@ -40,6 +40,13 @@ struct RunCommand: AsyncParsableCommand {
         }
     }
 
+    /// Returns the error for a command line that names nothing to run, unless the default file exists.
+    static func missingFileError(at path: String) -> String? {
+        guard access(path, F_OK) != 0, errno == ENOENT else { return nil }
+        return "\(path): error: does not exist; name a configuration file, or run without one, as in "
+            + "`apus run --listen :8080 --to 127.0.0.1:8001`"
+    }
+
     func run() async throws {
         if inline.printConfig { return Console.write(inline.yaml) }
         let backlogRejector = ListenBacklogRejector()
@@ -52,7 +59,13 @@ struct RunCommand: AsyncParsableCommand {
     }
 
     private func startNode(_ backlogRejector: ListenBacklogRejector) async throws {
-        guard inline.isGiven else { return try await startNode(with: file.load(), backlogRejector) }
+        guard inline.isGiven else {
+            if file.file ?? file.option == nil, let error = Self.missingFileError(at: file.path) {
+                Console.printErrors([error])
+                throw ExitStatus.badConfiguration
+            }
+            return try await startNode(with: file.load(), backlogRejector)
+        }
         var configuration: Configuration = try inline.load()
         // In the default directory, unrelated command lines would inherit each other's drains and added backends.
         guard let state = PrivateTemporaryDirectory() else {
