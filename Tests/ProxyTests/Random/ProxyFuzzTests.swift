@@ -52,6 +52,14 @@ import Testing
         }
     }
 
+    /// The drawn configurations change with each new key, so they may lack such a regex.
+    @Test(arguments: [("/b", "/1-2b-3"), ("/ab", "/1a-2b-3"), ("/bc", "/1-2b-3c")])
+    func unmatchedGroupsAreEmpty(path: String, rewritten: String) throws {
+        let route = #"{match: {path_regex: "/(a)?(b)(c)?"}, rewrite: {path: "/1${1}-2${2}-3${3}"}, pool: spare}"#
+        let requests = try ProxyHarness(web: "routes: [\(route), {pool: main}]").roundTrip(path).requests
+        #expect(requests[3]?.hasPrefix("GET \(rewritten) HTTP/1.1\r\n") == true, "\(requests)")
+    }
+
     @Test func requestsOfRandomConfigurationsComeToAnEnd() async throws {
         let directory = try TemporaryDirectory()
         var host = try FuzzEnvironment(backends: (1...5).map { "192.0.2.9:\($0)" }, directory: directory.path)
