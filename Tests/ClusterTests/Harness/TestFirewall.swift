@@ -4,7 +4,7 @@ import NIOPosix
 
 @testable import Cluster
 
-/// A TCP relay that can break its current connections, and always lets new ones through.
+/// A TCP relay that can break its connections.
 final class TestFirewall: @unchecked Sendable {
     enum Fault: CaseIterable {
         /// The kernel discards the client's packets without acknowledging them.
@@ -25,9 +25,12 @@ final class TestFirewall: @unchecked Sendable {
     let record = Watched(FixedReplyServer.Record())
     /// How many reads were held back.
     let held = Watched(0)
+    /// How many connections clients have reset.
+    let resets = Watched(0)
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
     private var listener: (any Channel)?
     private var links: [Link] = []
+    private var faultOfNewConnections: Fault?
 
     private final class Link: @unchecked Sendable {
         let front: any Channel
@@ -57,6 +60,13 @@ final class TestFirewall: @unchecked Sendable {
         }
     }
 
+    func injectIntoNewConnections(_ fault: Fault) async throws {
+        try await self.loop.submit { self.faultOfNewConnections = fault }.get()
+    }
+
+    /// Refuses new connections from now on.
+    func stopListening() async throws { try await self.listener?.close() }
+
     /// Delivers the held requests, even if their clients have gone, and waits until the member has dealt with them.
     func release() async throws {
         for link in try await self.loop.submit({ self.links.filter { $0.heldBytes.readableBytes > 0 } }).get() {
@@ -78,11 +88,13 @@ final class TestFirewall: @unchecked Sendable {
         instruction.initialize(to: (0x06, 0, 0))
         guard let socket = channel as? any SocketOptionProvider else { throw ChannelError.operationUnsupported }
         let program: (count: UInt16, address: UInt) = (1, UInt(bitPattern: instruction))
-        try await socket.unsafeSetSocketOption(level: SOL_SOCKET, name: SO_ATTACH_FILTER, value: program).get()
+        let (level, name) = (SocketOptionLevel(SOL_SOCKET), SocketOptionName(SO_ATTACH_FILTER))
+        try await socket.unsafeSetSocketOption(level: level, name: name, value: program).get()
     }
 
     private func connect(_ front: any Channel, to target: ClusterSettings.Seed) -> EventLoopFuture<Void> {
         let link = Link(front: front)
+        link.fault = self.faultOfNewConnections
         self.links.append(link)
         self.record.change { $0.opened += 1 }
         front.closeFuture.whenComplete { _ in
@@ -93,8 +105,9 @@ final class TestFirewall: @unchecked Sendable {
             link.back = back
             back.closeFuture.whenComplete { _ in if link.fault == nil { front.close(promise: nil) } }
             return back.eventLoop.makeCompletedFuture {
-                try front.pipeline.syncOperations.addHandler(Reader { self.forwardRequest($0, link) })
-                try back.pipeline.syncOperations.addHandler(Reader { self.forwardResponse($0, link) })
+                let requests = Reader(onReset: { self.resets.change { $0 += 1 } }) { self.forwardRequest($0, link) }
+                try front.pipeline.syncOperations.addHandler(requests)
+                try back.pipeline.syncOperations.addHandler(Reader(onRead: { self.forwardResponse($0, link) }))
             }
         }
         return back.connect(host: target.host, port: target.port).flatMap { _ in
@@ -121,11 +134,18 @@ final class TestFirewall: @unchecked Sendable {
     private final class Reader: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
 
+        private let onReset: () -> Void
         private let onRead: (ByteBuffer) -> Void
 
-        init(onRead: @escaping (ByteBuffer) -> Void) { self.onRead = onRead }
+        init(onReset: @escaping () -> Void = {}, onRead: @escaping (ByteBuffer) -> Void) {
+            (self.onReset, self.onRead) = (onReset, onRead)
+        }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) { self.onRead(self.unwrapInboundIn(data)) }
-        func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
+
+        func errorCaught(context: ChannelHandlerContext, error: any Error) {
+            if (error as? IOError)?.errnoCode == ECONNRESET { self.onReset() }
+            context.close(promise: nil)
+        }
     }
 }

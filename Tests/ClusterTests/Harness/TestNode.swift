@@ -116,11 +116,7 @@ final class TestNode: Sendable {
         hooks.onCertificateRequest = { request, _ in certificates.withLockedValue { $0.map { request + $0 } } }
         hooks.onCertificateDigest = { name, digest in observed.change { $0.digests[name] = digest } }
         hooks.localDNSResult = { query in lists.withLockedValue { $0[query] } }
-        // Echoes the request with the node's name appended. An empty request gets no response.
-        hooks.onPeerQuery = { query in
-            observed.change { $0.queries.append(query.first) }
-            return query.isEmpty ? nil : query + Array(name.utf8)
-        }
+        hooks.onPeerQuery = { Self.echo($0, name: name, observed) }
         hooks.sampleLoad = { _ in load.withLockedValue { $0 } }
         hooks.sampleHealthReports = { _ in healthReports.withLockedValue { $0 } }
         let logger = self.log.logger
@@ -136,6 +132,12 @@ final class TestNode: Sendable {
         quiet.logLevel = .critical
         self.group = ServiceGroup(services: [service], logger: quiet)
         self.task = NIOLockedValueBox(nil)
+    }
+
+    /// Echoes a query with the node's name appended; an empty one gets no response.
+    private static func echo(_ query: [UInt8], name: String, _ observed: Watched<Observed>) -> [UInt8]? {
+        observed.change { $0.queries.append(query.first) }
+        return query.isEmpty ? nil : query + Array(name.utf8)
     }
 
     /// Starts the node, and returns its address.

@@ -18,6 +18,15 @@ struct ConnectionReuseTests {
         var driver: GossipStateMachineDriver { self.client.service.gossipDriver }
         var opened: Int { self.firewall.record.value.opened }
 
+        /// The number of the client's connections that have timed out.
+        var timeouts: UInt64? {
+            get async {
+                await self.client.service.report().traffic.first {
+                    $0.direction == .out && $0.transport == .tcp && $0.outcome == "timeout"
+                }?.packets
+            }
+        }
+
         func query(_ body: [UInt8]) async throws -> PeerQueryReply.Outcome {
             try await self.driver.eventLoop.flatSubmit {
                 self.driver.peerQueryClient.query([self.member], body, topic: nil, usesLongTimeout: true)
@@ -42,11 +51,15 @@ struct ConnectionReuseTests {
         }
     }
 
-    private func withPair(isSealed: Bool = true, _ body: (inout Pair) async throws -> Void) async throws {
+    private func withPair(
+        isSealed: Bool = true,
+        requestTimeout: Duration = .seconds(30),
+        _ body: (inout Pair) async throws -> Void
+    ) async throws {
         let directory = try TestStateDirectory()
         let security = isSealed ? try directory.writeKeys(1) : .insecure
         var gossip = TestNode.gossip
-        gossip.tcpRequestTimeout = .seconds(30)
+        gossip.tcpRequestTimeout = requestTimeout
         let client = try TestNode("client", security: security, gossip: gossip)
         let server = try TestNode("server", security: security, gossip: gossip)
         let firewall = TestFirewall()
@@ -111,30 +124,39 @@ struct ConnectionReuseTests {
         }
     }
 
-    @Test("a reused connection that times out counts as connected only if its request was acknowledged")
-    func timeout() async throws {
-        for fault in [TestFirewall.Fault.dropPackets, .dropRequests] {
-            try await self.withPair { pair in
-                let (driver, address, firewall) = (pair.driver, pair.member.address, pair.firewall)
-                let loop = driver.eventLoop
-                let connection = try await loop.submit {
-                    NIOLoopBound(driver.transport.makeConnection(to: address), eventLoop: loop)
-                }.get()
-                func send(number: UInt64, timeout: TimeAmount) async -> String {
-                    let query = PeerQuery.encode(request: [1], settings: GossipSettings())
-                    let payload = PeerQuery.adding(PeerQuery.ID(slot: 0, number: number), to: query)
-                    return await withCheckedContinuation { continuation in
-                        loop.execute {
-                            driver.transport.startExchange(payload, over: connection.value, timeout: timeout) {
-                                continuation.resume(returning: $1 == nil ? "\($0)" : "responded")
-                            }
-                        }
-                    }
-                }
-                try #require(await send(number: 1, timeout: .seconds(60)) == "responded")
-                try await firewall.inject(fault)
-                #expect(await send(number: 2, timeout: .seconds(2)) == "timeout(isConnected: \(fault != .dropPackets))")
+    @Test("an abandoned request is not retransmitted")
+    func reset() async throws {
+        try await self.withPair { pair in
+            try await pair.expectResponse(to: [1])
+            try await pair.firewall.inject(.dropRequests)
+            try await pair.expectResponse(to: [2])
+            try await pair.firewall.resets.until { $0 == 1 }
+        }
+    }
+
+    @Test("a member that refuses connections fails a query without a timeout, and loses its idle connections")
+    func unreachable() async throws {
+        try await self.withPair { pair in
+            let pair = pair
+            try await withThrowingDiscardingTaskGroup { group in
+                for number in UInt8(0)..<50 { group.addTask { try await pair.expectResponse(to: [number]) } }
             }
+            try await pair.firewall.inject(.dropPackets)
+            try await pair.firewall.stopListening()
+            #expect(try await pair.query([99]) == .noResponse)
+            #expect(try await pair.idleCount(of: pair.client) == 0)
+            #expect(await pair.timeouts == 0)
+        }
+    }
+
+    @Test("the new connection gets its whole timeout", arguments: [TestFirewall.Fault.dropPackets, .dropRequests])
+    func timeout(fault: TestFirewall.Fault) async throws {
+        try await self.withPair(requestTimeout: .seconds(4)) { pair in
+            try await pair.expectResponse(to: [1])
+            try await pair.firewall.inject(fault)
+            try await pair.firewall.injectIntoNewConnections(.dropRequests)
+            #expect(try await pair.query([2]) == .noResponse)
+            #expect(await pair.timeouts == 2)
         }
     }
 

@@ -20,8 +20,6 @@ final class OutboundGossipHandler: ChannelInboundHandler, IdleConnection {
         /// The member accepted the connection, and closed it without a response.
         case noResponse
         /// The connect or the response timed out.
-        ///
-        /// A reused connection counts as connected only if the member's host has acknowledged the request.
         case timeout(isConnected: Bool)
     }
 
@@ -64,7 +62,9 @@ final class OutboundGossipHandler: ChannelInboundHandler, IdleConnection {
         assert(self.request == nil && !self.isClosed)
         let bound: NIOLoopBound<OutboundGossipHandler> = NIOLoopBound(self, eventLoop: self.eventLoop)
         (self.request, self.isReused) = (request, self.isConnected)
-        self.timeoutTask = self.eventLoop.scheduleTask(in: timeout) { bound.value.timeOut() }
+        self.timeoutTask = self.eventLoop.scheduleTask(in: timeout) {
+            bound.value.fail(.timeout(isConnected: bound.value.isConnected))
+        }
         guard !self.isReused else { return self.writeRequest() }
         ClientBootstrap(group: self.eventLoop)
             .connectTimeout(timeout)
@@ -81,6 +81,10 @@ final class OutboundGossipHandler: ChannelInboundHandler, IdleConnection {
     /// Closes the connection, and abandons the current request without completing it.
     func close() {
         guard !self.isClosed else { return }
+        // After an orderly close, the kernel would go on retransmitting the request, which may have been sent again.
+        if self.isReused, self.request != nil, let socket = self.context?.channel as? any SocketOptionProvider {
+            _ = socket.setSoLinger(linger(l_onoff: 1, l_linger: 0))
+        }
         (self.isClosed, self.request) = (true, nil)
         self.timeoutTask.take()?.cancel()
         self.context?.close(promise: nil)
@@ -136,15 +140,6 @@ final class OutboundGossipHandler: ChannelInboundHandler, IdleConnection {
         guard let context = self.context, let request = self.request else { return }
         let bytes: ByteBuffer = GossipFrameDecoder.encode(request.frame, allocator: context.channel.allocator)
         context.writeAndFlush(self.wrapOutboundOut(bytes), promise: nil)
-    }
-
-    private func timeOut() {
-        guard self.isReused, let socket = self.context?.channel as? any SocketOptionProvider else {
-            return self.fail(.timeout(isConnected: self.isConnected))
-        }
-        socket.getTCPInfo().assumeIsolated().whenComplete { info in
-            self.fail(.timeout(isConnected: (try? info.get().tcpi_unacked) == 0))
-        }
     }
 
     /// Closes the connection, and completes the current request, if any.

@@ -35,6 +35,10 @@ final class PeerConnectionPool {
         connection.onClose = { self.remove(connection, at: key) }
     }
 
+    func closeAll(for member: ClusterView.Member) {
+        while let connection = self.take(for: member) { connection.close() }
+    }
+
     private func remove(_ connection: OutboundGossipHandler, at key: Key) {
         connection.onClose = nil
         self.idleConnections.remove(connection)

@@ -131,6 +131,9 @@ final class PeerQueryClient: @unchecked Sendable {
             if case .responded(let response, let connection) = result {
                 let isKept: Bool = reusesConnections && response.sender == member.identity
                 if isKept { self.pool.add(connection, for: member) } else { connection.close() }
+            } else {
+                // Each of them would delay another query to a member that is hung or unreachable.
+                self.pool.closeAll(for: member)
             }
             self.finish(query, startedAt: startTime, result)
         }

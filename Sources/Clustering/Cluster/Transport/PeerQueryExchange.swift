@@ -77,14 +77,17 @@ final class PeerQueryExchange {
         self.connections.removeAll { $0 === connection }
         if let response { return self.finish(.responded(response, connection)) }
         connection.close()
-        if case .timeout(let isConnected) = outcome {
-            // The new connection gets its whole timeout only in place of a dead one, so that a hung or unreachable
-            // member delays the caller no longer than without reuse.
-            if isConnected || !self.connections.contains(where: \.isConnected) { self.finish(.timedOut) }
-        } else if !self.hasOpenedConnection {
-            self.sendOnNewConnection()
-        } else if self.connections.isEmpty {
-            self.finish(.failed)
+        guard self.hasOpenedConnection else {
+            if case .timeout = outcome { return self.finish(.timedOut) }
+            return self.sendOnNewConnection()
+        }
+        switch outcome {
+        // A new connection that is established gets its whole timeout, as it would without reuse.
+        case .timeout: if !self.connections.contains(where: \.isConnected) { self.finish(.timedOut) }
+        // The member cannot be reached, so the reused connection is probably dead too.
+        case .failed: self.finish(.failed)
+        // The member closes the connection of a copy whose response it has not stored.
+        case .responded, .dropped, .noResponse: if self.connections.isEmpty { self.finish(.failed) }
         }
     }
 
