@@ -29,7 +29,7 @@ final class IdleConnectionSet {
 
     /// Adds a connection, or returns false if the caller must close it.
     func add(_ connection: any IdleConnection, seconds: Int) -> Bool {
-        let limit: Int = min(Self.maxCount, DescriptorBudget.ceiling(for: .traffic) / 16)
+        let limit: Int = min(Self.maxCount, DescriptorBudget.ceiling(for: .traffic) / 64)
         guard !self.lacksDescriptors, self.count < limit else { return false }
         self.entries[ObjectIdentifier(connection)] = (connection, self.ticks + seconds)
         return true
