@@ -160,7 +160,10 @@ final class LimitSimulation {
             return ReportedUsage(inFlight: report.counts[Int(key) % 1_000], isSaturated: report.isSaturated)
         }
         setMembers(of: node)
-        after(random.unit() / 10, on: node) { self.reportLoad(of: node) }
+        // With odd seeds, the hosts' clocks are synchronized, so their reports are aligned.
+        let phase = random.unit() / 10
+        let delay = scenario.seed.isMultiple(of: 2) ? phase : (now * 10).rounded(.up) / 10 - now + phase / 50
+        after(max(0, delay), on: node) { self.reportLoad(of: node) }
     }
 
     private func reportLoad(of node: LimitedNode) {

@@ -49,7 +49,10 @@ extension ClusterSimulation {
         if !host.savedOverrides.isEmpty { step(process, .restoreOverrides(host.savedOverrides)) }
         step(process, .start(seeds: scenario.seeds.map(SimulatedHost.address)))
         if let interval = scenario.interval {
-            queue.add(.tick(process), at: now + Int64(random.nextIntBelow(Int(interval))))
+            // With odd seeds, the hosts' clocks are synchronized, so their reports are aligned.
+            let phase = Int64(random.nextIntBelow(Int(interval)))
+            let delay = scenario.seed.isMultiple(of: 2) ? phase : (interval - now % interval + phase / 50) % interval
+            queue.add(.tick(process), at: now + delay)
         }
     }
 
