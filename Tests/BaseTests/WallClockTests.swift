@@ -28,6 +28,11 @@ import Testing
         }
     }
 
+    @Test(arguments: [(0, "Thu, 01 Jan 1970 00:00:00 GMT"), (1_709_251_199, "Thu, 29 Feb 2024 23:59:59 GMT")])
+    func any_time_has_an_http_date(seconds: Int, date: String) {
+        #expect(WallClock.httpDate(unixSeconds: seconds) == date)
+    }
+
     @Test func texts_stay_until_the_second_changes() {
         var clock = WallClock()
         #expect(clock.httpDate.isEmpty && clock.rfc3339Timestamp.isEmpty)

@@ -58,6 +58,16 @@ struct FileRouteTests {
         }
     }
 
+    @Test("a file arrives whole if parts of it are not in the page cache", arguments: [0, 300_000, 1 << 20, 2_900_000])
+    func partlyCached(evictedFrom offset: Int) async throws {
+        try await serve { node, directory in
+            let file = open(directory.path + "/long.txt", O_RDONLY)
+            defer { close(file) }
+            try #require(fdatasync(file) == 0 && posix_fadvise(file, offset, 600_000, POSIX_FADV_DONTNEED) == 0)
+            #expect(try node.client().get("/long.txt").text == Self.long)
+        }
+    }
+
     @Test("a client that reads slowly gets all, and others are served meanwhile")
     func slowClient() async throws {
         try await serve { node, _ in
