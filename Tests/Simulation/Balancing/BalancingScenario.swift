@@ -47,6 +47,8 @@ struct BalancingScenario: Sendable {
     /// The packet loss probability.
     var loss = 0.0
     var gossipInterval = 0.1
+    /// Whether the hosts' clocks are synchronized, so that all nodes report at nearly the same time.
+    var hasAlignedReports = false
     var refreshInterval = 0.005
     var incident = Incident.nothing
     /// The time of the event.

@@ -69,8 +69,7 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
         for node in policies.indices {
             policies[node].setWeights(weights, at: 0)
             policies[node].setMembers(Array(policies.indices), at: 0)
-            // With odd seeds, the hosts' clocks are synchronized, so their reports are aligned.
-            let spread = scenario.gossipInterval / (scenario.seed.isMultiple(of: 2) ? 1 : 50)
+            let spread = scenario.gossipInterval / (scenario.hasAlignedReports ? 50 : 1)
             events.add(.publish, at: random.unit() * spread, subject: node)
             events.add(.refresh, at: random.unit() * scenario.refreshInterval, subject: node)
         }

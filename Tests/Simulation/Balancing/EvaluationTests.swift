@@ -50,6 +50,20 @@ struct EvaluationTests {
         #expect(filling.meanPeak < rush.meanPeak)
     }
 
+    @Test("aligned reports balance as well as staggered ones")
+    func alignedReports() throws {
+        var join = try #require(BalancingScenario.incidents.first)
+        (join.workers, join.requests) = (1, 1500)
+        for var scenario in BalancingScenario.small + [join] {
+            scenario.runs = 10
+            let staggered = EvaluatedPolicy.waterFilled.run(scenario)
+            scenario.hasAlignedReports = true
+            let aligned = EvaluatedPolicy.waterFilled.run(scenario)
+            #expect(aligned.meanResponse < 1.03 * staggered.meanResponse, "\(scenario.name)")
+            #expect(aligned.spread < 1.05 * staggered.spread, "\(scenario.name)")
+        }
+    }
+
     @Test("a dead node's counts vanish and its clients are served")
     func death() throws {
         var scenario = try #require(BalancingScenario.incidents.first { $0.name == "a node of 3 dies" })
