@@ -11,9 +11,11 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../Integration/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../Integration/lib.sh"
 
-# Limits in KiB for the installed size and for the resident memory of an idle node.
+# Limits in KiB for the installed size, and for an idle node's resident and private memory. Most of the resident memory is pages of the
+# program, which instances share and of which the kernel maps a varying number.
 INSTALLED_MAX=$((60 * 1024))
-RESIDENT_MAX=$((40 * 1024))
+RESIDENT_MAX=$((48 * 1024))
+PRIVATE_MAX=$((10 * 1024))
 OUTPUT=$APUS_ROOT/.build-deb
 
 usage() {
@@ -112,7 +114,7 @@ check_completions() {
 
 # Runs the packaged configuration with other listening addresses, because systemd does not provide the sockets here.
 check_default_configuration() {
-    local port resident file=$WORK/apus.yaml
+    local port resident private file=$WORK/apus.yaml
     "$PROGRAM" check --config "$WORK/package/etc/apus/apus.yaml" || die "the default configuration is not valid"
     (umask 077 && "$PROGRAM" keygen >"$WORK/cluster.key")
     port=$(free_port)
@@ -130,7 +132,9 @@ check_default_configuration() {
     wait_until 10 grep --quiet '"status":503' "$WORK/access.log" || die "the default configuration has no access log"
     wait_until 10 "$PROGRAM" status --admin "unix:$WORK/admin.sock" || die "the node does not report its status"
     resident=$(sed -n 's/^VmRSS:[[:space:]]*\([0-9]*\) kB/\1/p' "/proc/$NODE/status")
-    log "an idle node: $resident KiB resident"
+    private=$(sed -n 's/^RssAnon:[[:space:]]*\([0-9]*\) kB/\1/p' "/proc/$NODE/status")
+    log "an idle node: $resident KiB resident, $private KiB private"
+    ((private <= PRIVATE_MAX)) || die "an idle node uses $private KiB of private memory, more than $PRIVATE_MAX"
     ((resident <= RESIDENT_MAX)) || die "an idle node uses $resident KiB, more than $RESIDENT_MAX"
     kill -KILL "$NODE"
     wait "$NODE" 2>/dev/null || true
