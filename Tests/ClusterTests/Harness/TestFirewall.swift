@@ -54,9 +54,14 @@ final class TestFirewall: @unchecked Sendable {
 
     /// Applies a fault to the connections that exist now.
     func inject(_ fault: Fault) async throws {
-        for link in try await self.loop.submit({ self.links }).get() where link.front.isActive {
+        for link in try await self.loop.submit({ self.links }).get() {
             try await self.loop.submit { link.fault = fault }.get()
-            if fault == .dropPackets { try await Self.dropPackets(of: link.front) }
+            do {
+                if fault == .dropPackets { try await Self.dropPackets(of: link.front) }
+            } catch {
+                // The client may close a surplus connection at any time.
+                if link.front.isActive { throw error }
+            }
         }
     }
 
