@@ -7,7 +7,7 @@
 #   Integration/bench.sh --list       lists the cases
 #   Integration/bench.sh --quick      runs only the main case, in a minute, or the named cases in shorter rounds
 #   Integration/bench.sh --balancing  compares the latency of Apus clusters and of independent HAProxies with one HAProxy, in
-#                                     three minutes; add --help for its workloads and options
+#                                     three minutes; add --help for its workloads and options, such as --nodes
 #   Integration/bench.sh --degraded   compares failures and latency with sick and overloaded backends, in three minutes
 #   Integration/bench.sh --priorities compares queue priorities in a cluster and in independent HAProxies, in five minutes
 #   Integration/bench.sh --rooms      counts the WebSocket rooms that a cluster and three HAProxy peers split, in ten minutes
