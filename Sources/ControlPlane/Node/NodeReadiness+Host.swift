@@ -10,7 +10,7 @@ extension NodeReadiness {
     ///
     /// Until then, a newly started node would report the host as unready even if the other instances are serving.
     func waitUntilSiblingInstancesKnown() async throws {
-        while !self.areSiblingInstancesKnown { try await Task.sleep(for: .milliseconds(10)) }
+        try await StartupPoll.wait { self.areSiblingInstancesKnown }
     }
 
     private var areSiblingInstancesKnown: Bool {

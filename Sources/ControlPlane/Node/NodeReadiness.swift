@@ -259,21 +259,18 @@ final class NodeReadiness: Sendable {
     /// Accepting earlier would produce 503s, whereas clients can wait in the listen backlog or be served by other
     /// instances on the same socket.
     func waitUntilServing() async throws {
-        while true {
+        try await StartupPoll.wait {
             // Read first, so that the pools below are those of the synced configuration.
             let state = self.state.withLockedValue { $0 }
             let canServe = self.proxy.areAllPoolsReady && self.unloadedBackendLists()?.isEmpty != false
             let hasResults = canServe || Self.hasElapsed(Self.startupTimeout, since: state.listenersBoundAt)
-            if self.sharedStateCheck(state).ok, state.isSyncFinished, hasResults { return }
-            try await Task.sleep(for: .milliseconds(5))
+            return self.sharedStateCheck(state).ok && state.isSyncFinished && hasResults
         }
     }
 
     /// Waits until the data plane has started, so that it can be reloaded, or until shutdown begins.
     func waitUntilListenersBound() async {
-        while self.state.withLockedValue({ !$0.isDraining && $0.listenersBoundAt == nil }) {
-            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return }
-        }
+        try? await StartupPoll.wait { self.state.withLockedValue { $0.isDraining || $0.listenersBoundAt != nil } }
     }
 
     /// Whether systemd has been notified of startup.
@@ -281,7 +278,7 @@ final class NodeReadiness: Sendable {
 
     /// Waits until the listeners are open and the first health results are in, or their deadline has passed.
     func waitUntilStarted() async throws {
-        while !self.report.passesStartupChecks { try await Task.sleep(for: .milliseconds(10)) }
+        try await StartupPoll.wait { self.report.passesStartupChecks }
     }
 
     /// Records that systemd has been notified of startup.
@@ -291,13 +288,11 @@ final class NodeReadiness: Sendable {
 
     /// Waits until systemd has been notified of startup, or until shutdown begins.
     func waitForStartupOrShutdown() async {
-        while self.state.withLockedValue({ !$0.isDraining && !$0.isStartupNotified }) {
-            guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { return }
-        }
+        try? await StartupPoll.wait { self.state.withLockedValue { $0.isDraining || $0.isStartupNotified } }
     }
 
     func waitUntilReady() async throws {
-        while !self.report.ready { try await Task.sleep(for: .milliseconds(10)) }
+        try await StartupPoll.wait { self.report.ready }
     }
 }
 

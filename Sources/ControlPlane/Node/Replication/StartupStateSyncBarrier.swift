@@ -91,15 +91,12 @@ final class StartupStateSyncBarrier: Service {
     /// Waits for the copy, applies it, and lets the node serve.
     private func finishStartup() async throws {
         let deadline: ContinuousClock.Instant = .now + (self.settings?.joinTimeout ?? .zero)
-        func wait(while isPending: () -> Bool) async throws {
-            while isPending(), .now < deadline { try await Task.sleep(for: .milliseconds(5)) }
-        }
-        try await wait { self.sync?.missingState != nil }
+        try await StartupPoll.wait { self.sync?.missingState == nil || .now >= deadline }
         if let missing = self.sync?.missingState { self.warnOfTimeout(missing: missing) }
         self.state.withLockedValue { $0.phase = .applying }
         for table in self.holders.tables.values { table.replica.finishStartup() }
         self.holders.rollouts.finishStartup()
-        try await wait { self.holders.rollouts.isCatchingUp }
+        try await StartupPoll.wait { !self.holders.rollouts.isCatchingUp || .now >= deadline }
         await self.holders.certificates.update()
         await self.holders.bans.loadBlocklistFiles()
         self.holders.certificates.manager.finishStartup()

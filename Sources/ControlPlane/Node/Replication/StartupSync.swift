@@ -10,7 +10,6 @@ final class StartupSync: Sendable {
     typealias Copy = @Sendable (SharedStateKind, _ members: [String]) async -> Bool
 
     private static let topic: MemberRPC.Topic = MemberRPC.Topic("sync status", isConfidential: false)
-    private static let pollIntervals: (starting: Duration, serving: Duration) = (.milliseconds(10), .milliseconds(100))
     private static let seedSearchInterval: Duration = .milliseconds(250)
     private static let retryDelays: ClosedRange<Duration> = .milliseconds(50) ... .seconds(1)
 
@@ -67,7 +66,7 @@ final class StartupSync: Sendable {
                 let input: StartupSyncStateMachine.Input = self.input(seeds: await self.cluster.seedSearch())
                 let isStarting: Bool = self.state.withLockedValue { !$0.machine.hasCopied }
                 hasSeenMembers = hasSeenMembers || !input.members.isEmpty
-                var delay: Duration = isStarting ? Self.pollIntervals.starting : Self.pollIntervals.serving
+                var delay: Duration = StartupPoll.interval(after: .now - self.start)
                 if let source = self.state.withLockedValue({ $0.machine.source(input) }) {
                     if await self.copyAll(from: source, input) {
                         // The cluster service logs that a node without members is alone.
