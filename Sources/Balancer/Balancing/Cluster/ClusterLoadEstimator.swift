@@ -340,8 +340,11 @@ package struct ClusterLoadEstimator: Sendable {
         return Int(peerLoads.reportedInFlightTotals[position / 8][position % 8])
     }
 
-    func reportedInFlightCounts(of members: Set<String>, atBackend index: Int) -> [Int] {
-        peerLoads.inFlightCounts(of: members, at: layout.positionsByBackend[index])
+    /// Looks up members once, and returns a function for their latest in-flight counts at each backend.
+    func reportedInFlightCounts(of members: Set<String>) -> (_ backendIndex: Int) -> [Int] {
+        let (counts, positions): ([[SIMD8<Float>]], [Int]) =
+            (peerLoads.inFlightCounts(of: members), layout.positionsByBackend)
+        return { index in counts.map { Int($0[positions[index] / 8][positions[index] % 8]) } }
     }
 
     var targetShareVectors: [SIMD8<Float>] { targetShares }

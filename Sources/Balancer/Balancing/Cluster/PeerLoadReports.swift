@@ -171,12 +171,10 @@ struct PeerLoadReports: Sendable {
         }
     }
 
-    /// Returns the latest counts of these members at a position in the layout, omitting those without a report.
-    func inFlightCounts(of members: Set<String>, at position: Int) -> [Int] {
+    /// Returns the latest counts of these members, omitting those without a report.
+    func inFlightCounts(of members: Set<String>) -> [[SIMD8<Float>]] {
         members.compactMap { name in
-            indicesByName[name].flatMap {
-                entries[$0].inFlightCounts.isEmpty ? nil : Int(entries[$0].inFlightCounts[position / 8][position % 8])
-            }
+            indicesByName[name].flatMap { entries[$0].inFlightCounts.isEmpty ? nil : entries[$0].inFlightCounts }
         }
     }
 

@@ -217,13 +217,15 @@ package struct PoolLoadCoordinator: Sendable {
     /// Publishes this node's in-flight limit for each backend, and returns whether any limit rose.
     @discardableResult
     package func publishInFlightLimits() -> Bool {
+        guard !limitedBackendIndices.isEmpty else { return false }
         var hasMoreCapacity = false
+        let saturatedCounts: (Int) -> [Int] = loadEstimator.reportedInFlightCounts(of: saturatedMembers)
         for index in limitedBackendIndices {
             guard let max = backends[index].maxConnections else { continue }
             let (share, fullAt): (Int, Int) = connectionLimits[index].localLimit(
                 clusterLimit: max,
                 peersInFlight: loadEstimator.reportedPeerInFlightCount(ofBackend: index),
-                saturatedPeers: loadEstimator.reportedInFlightCounts(of: saturatedMembers, atBackend: index),
+                saturatedPeers: saturatedCounts(index),
                 nodeCount: loadEstimator.nodeCount,
                 arePeerCountsKnown: loadEstimator.usesClusterWideLoad
             )
