@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Publishes the output of Packaging/release.sh: pushes the images under one tag for all architectures, then creates a GitHub release with
-# the files and their checksums. Needs docker with buildx and gh, both logged in.
+# Publishes the output of Packaging/release.sh: attaches the files and their checksums to a GitHub release, pushes the images under one tag
+# for all architectures, and then makes the release public. Needs docker with buildx and gh, both logged in.
 #
 #   Packaging/publish.sh TAG IMAGE    for example: v1.2.0 ghcr.io/OWNER/apus
 #
-# A tag such as v1.3.0-rc.1 makes a prerelease, and leaves the image `latest` unchanged. APUS_RELEASE_KEY, if set, signs the checksums.
+# A tag such as v1.3.0-rc.1 makes a prerelease. Only the highest other version becomes `latest`. APUS_RELEASE_KEY, if set, signs the
+# checksums.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../Integration/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../Integration/lib.sh"
@@ -36,24 +37,31 @@ push_images() {
         docker push "$name"
         images+=("$name")
     done
-    if [[ $VERSION != *-* ]]; then tags+=(--tag "$IMAGE:latest"); fi
+    if [[ $IS_LATEST == true ]]; then tags+=(--tag "$IMAGE:latest"); fi
     docker buildx imagetools create "${tags[@]}" "${images[@]}"
 }
 
-create_release() {
-    local options=(--verify-tag --title "Apus $VERSION")
-    # The release exists already if its tag was made on GitHub's release page, or if this script has run before.
-    if gh release view "$TAG" >/dev/null 2>&1; then
-        gh release upload "$TAG" --clobber "$ASSETS"/*
-        return
-    fi
-    if [[ $VERSION == *-* ]]; then options+=(--prerelease); fi
-    gh release create "$TAG" "${options[@]}" \
-        --notes "The packages run on Debian 12 and 13. The image is \`$IMAGE:$VERSION\`. Read \`docs/upgrading.md\` before you upgrade." \
-        "$ASSETS"/*
+upload_assets() {
+    # The release exists already if it was made on GitHub's release page, or if this script has run before.
+    gh release view "$TAG" >/dev/null 2>&1 ||
+        gh release create "$TAG" --draft --verify-tag --title "Apus $VERSION" \
+            --notes "The packages run on Debian 12 and 13. The image is \`$IMAGE:$VERSION\`. Read \`docs/upgrading.md\` before you upgrade."
+    gh release upload "$TAG" --clobber "$ASSETS"/*
+}
+
+# Sets IS_PRERELEASE and IS_LATEST to true or false.
+classify_version() {
+    local tag tags highest
+    IS_PRERELEASE=false IS_LATEST=false
+    if [[ $VERSION == *-* ]]; then IS_PRERELEASE=true && return; fi
+    tags=$(gh release list --exclude-drafts --exclude-pre-releases --limit 1000 --json tagName --jq '.[].tagName')
+    highest=$(for tag in "$TAG" $tags; do version_of_tag "$tag" || true; done | sort --version-sort | tail -n 1)
+    if [[ $highest == "$VERSION" ]]; then IS_LATEST=true; fi
 }
 
 cd "$APUS_ROOT"
+classify_version
 collect_assets
+upload_assets
 push_images
-create_release
+gh release edit "$TAG" --draft=false --prerelease="$IS_PRERELEASE" --latest="$IS_LATEST"
