@@ -1,5 +1,6 @@
 # Checks, builds and publishes a release for each tag, with only the repository's own token. With the secret APUS_RELEASE_KEY, the
-# checksums are signed. With the variable APUS_RELEASE_URL as well, the artifact `repository` holds an apt repository to serve at that URL.
+# checksums are signed. With the variable APUS_RELEASE_URL as well, the artifact `repository` holds an apt repository to serve at that URL,
+# unless the tag is a prerelease.
 name: release
 on:
   push:
@@ -43,12 +44,12 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/download-artifact@v8
         with: {pattern: "ubuntu-*", path: .build-release, merge-multiple: true}
-      - if: vars.APUS_RELEASE_URL
+      - if: vars.APUS_RELEASE_URL && !contains(github.ref_name, '-')
         run: Packaging/release.sh "$GITHUB_REF_NAME" repository
         env:
           APUS_RELEASE_KEY: ${{ secrets.APUS_RELEASE_KEY }}
           APUS_RELEASE_URL: ${{ vars.APUS_RELEASE_URL }}
-      - if: vars.APUS_RELEASE_URL
+      - if: vars.APUS_RELEASE_URL && !contains(github.ref_name, '-')
         uses: actions/upload-artifact@v7
         with: {name: repository, path: .build-release/repository, include-hidden-files: true, overwrite: true}
       - run: |
