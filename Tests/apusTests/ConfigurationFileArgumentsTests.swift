@@ -55,6 +55,14 @@ struct ConfigurationFileArgumentsTests {
         _ = consume directory
     }
 
+    @Test("the error for an unreadable file has a remedy")
+    func unreadable() {
+        let error = #expect(throws: InvalidConfigurationError.self) {
+            try ConfigurationFileArguments.load(path: "/nonexistent/apus.yaml") { Issue.record("\($0)") }
+        }
+        #expect(error?.messages.first?.contains("No such file or directory; name a configuration file") == true)
+    }
+
     @Test("a symlink and its target count as one file")
     func links() throws {
         let directory = try Self.directory()

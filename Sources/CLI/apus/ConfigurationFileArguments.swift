@@ -67,7 +67,9 @@ struct ConfigurationFileArguments: ParsableArguments {
                     "\(path):1:1: error: is a directory; name a file, such as \(name)apus.yaml"
                 ])
             case .failure(let reason):
-                throw InvalidConfigurationError(["\(path):1:1: error: cannot be read: \(reason)"])
+                throw InvalidConfigurationError([
+                    "\(path):1:1: error: cannot be read: \(reason); name a configuration file that this user can read"
+                ])
             }
         }
         do {
