@@ -23,6 +23,8 @@ struct DocumentationNameTests {
         )
     }
 
+    private static let anchorsByPage = Dictionary(uniqueKeysWithValues: Manual.pages.map { ($0, anchors(of: $0)) })
+
     @Test("each link points to an existing file and heading", arguments: Manual.pages)
     func links(of page: String) {
         for rest in Manual.source(of: page).components(separatedBy: "](").dropFirst() {
@@ -35,7 +37,8 @@ struct DocumentationNameTests {
             #expect(FileManager.default.fileExists(atPath: file.path()), "\(link)")
             guard parts.count > 1 else { continue }
             let target = file.standardized.path().replacing(Manual.root.standardized.path(), with: "")
-            #expect(Self.anchors(of: String(target)).contains(String(parts[1])), "\(link)")
+            let anchors = Self.anchorsByPage[target] ?? Self.anchors(of: target)
+            #expect(anchors.contains(String(parts[1])), "\(link)")
         }
     }
 
