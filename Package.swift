@@ -258,8 +258,8 @@ let package = Package(
             dependencies: ["ApusConfiguration", "Base", "Caching", "HTTPWire"]
         ),
         .testTarget(name: "EncodersTests", dependencies: ["CZlib", "CZstd", "Encoders", "HTTPWire"]),
-        .testTarget(name: "BalancingTests", dependencies: ["Balancing", "Base"], exclude: ["Fixtures"]),
-        .testTarget(name: "HealthTests", dependencies: ["Base", "Health"]),
+        .testTarget(name: "BalancingTests", dependencies: ["Balancing", "Base", "TestTraits"], exclude: ["Fixtures"]),
+        .testTarget(name: "HealthTests", dependencies: ["Base", "Health", "TestTraits"]),
         .testTarget(name: "TracingTests", dependencies: ["TestSupport", "Tracing"]),
         .testTarget(name: "StatisticsTests", dependencies: ["Base", "Statistics"]),
         .testTarget(name: "SharedTablesTests", dependencies: ["Base", "SharedTables"]),
@@ -271,7 +271,7 @@ let package = Package(
         ),
         .testTarget(
             name: "GossipTests",
-            dependencies: ["Base", "Gossip", "TestSupport"],
+            dependencies: ["Base", "Gossip", "TestSupport", "TestTraits"],
             exclude: ["Sealing/Fixtures"]
         ),
         .testTarget(
@@ -283,7 +283,7 @@ let package = Package(
             name: "KubernetesTests",
             dependencies: [
                 "ApusConfiguration", "Base", "ClientLimits", "HTTPWire", "Kubernetes", "Proxy", "Routing",
-                "TestSupport",
+                "TestSupport", "TestTraits",
             ]
         ),
         .testTarget(name: "ImportTests", dependencies: ["ApusConfiguration", "Import", "TestSupport"]),
@@ -316,7 +316,10 @@ let package = Package(
         .testTarget(
             name: "CertificatesTests",
             dependencies: modules(
-                ["ApusConfiguration", "Base", "Certificates", "Cryptography", "HTTPWire", "TestSupport", "TLS"],
+                [
+                    "ApusConfiguration", "Base", "Certificates", "Cryptography", "HTTPWire", "TestSupport",
+                    "TestTraits", "TLS",
+                ],
                 and: nio
             )
         ),
@@ -411,7 +414,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "ClusterLimits", "Gossip",
-                    "Health", "HTTPWire", "Routing", "SharedTables", "Statistics",
+                    "Health", "HTTPWire", "Routing", "SharedTables", "Statistics", "TestTraits",
                 ],
                 and: nio + nioEmbedded + logging
             )
@@ -461,8 +464,8 @@ if isOn("APUS_STRICT") {
     for target in swiftTargets { target.swiftSettings?.append(.unsafeFlags(["-warnings-as-errors"])) }
 }
 
-// In debug builds, optimize the modules that run long simulations, but keep assertions. APUS_DEBUG=1 turns this off.
-if !isOn("APUS_DEBUG"), !isOn("APUS_FUZZ") {
+// Optimizes the modules that run long simulations, but keeps assertions. See Integration/simulate.sh.
+if isOn("APUS_SIMULATE") {
     let simulating = [
         "Balancing", "Base", "Certificates", "CertificatesTests", "ClusterLimits", "Gossip", "Multiplexing", "HTTPWire",
         "Health", "Simulation", "TestSupport",

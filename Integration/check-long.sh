@@ -24,8 +24,8 @@ APUS_RELEASED=${APUS_RELEASED:-a74541a $PREVIOUS_RELEASE}
 PREVIOUS=${APUS_RELEASED##* }
 
 simulate_clusters() {
-    APUS_SIMULATION_SEEDS=10000 Integration/test.sh --filter '^Simulation\.|RolloutInvariantTests|RolloutHistoryTests' \
-        --skip DrawnScenarioTests
+    APUS_SIMULATION_SEEDS=10000 Integration/simulate.sh --filter '^Simulation\.' --skip DrawnScenarioTests
+    APUS_SIMULATION_SEEDS=10000 Integration/test.sh --filter 'RolloutInvariantTests|RolloutHistoryTests'
 }
 
 build_tests() {
@@ -39,14 +39,15 @@ run_built_tests() {
 }
 
 run_simulation_seeds() {
+    APUS_SIMULATION_SEEDS=1000 Integration/simulate.sh --filter ClusterSimulationTests/generated
+    APUS_SIMULATION_SEEDS=200 Integration/simulate.sh --filter 'HealthSimulationTests/generated|LimitSimulationTests/limits_hold'
+    APUS_SIMULATION_SEEDS=50 Integration/simulate.sh --filter HealthSimulationTests/lostChecks
+    APUS_SIMULATION_SEEDS=15 Integration/simulate.sh --filter ActiveSimulationTests/generated
     build_tests
-    run_built_tests APUS_SIMULATION_SEEDS=1000 ClusterSimulationTests/generated
-    run_built_tests APUS_SIMULATION_SEEDS=200 'HealthSimulationTests/generated|LimitSimulationTests/limits_hold|RolloutInvariantTests'
-    run_built_tests APUS_SIMULATION_SEEDS=50 HealthSimulationTests/lostChecks
-    run_built_tests APUS_SIMULATION_SEEDS=15 ActiveSimulationTests/generated
+    run_built_tests APUS_SIMULATION_SEEDS=200 RolloutInvariantTests
 }
 
-# Continues after the seeds of a normal run. APUS_LONG_SECONDS would draw new ones, and so make a release fail by chance.
+# Continues after the fixed seeds. APUS_LONG_SECONDS would draw new ones, and so make a release fail by chance.
 run_fuzz_seeds() {
     local seed
     build_tests
@@ -89,14 +90,14 @@ with_package() {
 
 each_step() {
     local revision
-    "$1" fuzzing random-tests step env APUS_LONG_SECONDS=600 Integration/test.sh
+    "$1" fuzzing random-tests step env APUS_SIMULATE=1 APUS_LONG_SECONDS=600 Integration/test.sh
     "$1" fuzzing fuzzers step Integration/fuzz.sh
     "$1" fuzzing,release fuzz-seeds step run_fuzz_seeds
     "$1" simulations,release simulation-seeds step run_simulation_seeds
     "$1" simulations cluster-simulations step simulate_clusters
     "$1" simulations room-simulations step env APUS_SIMULATION_SEEDS=300 Integration/test.sh --filter RoomSimulationTests
     "$1" simulations,release drawn-simulations step env APUS_SIMULATION_FIRST=9001 APUS_SIMULATION_SEEDS=1000 \
-        Integration/test.sh --filter DrawnScenarioTests
+        Integration/simulate.sh --filter DrawnScenarioTests
     "$1" simulations,release cache-simulations step env APUS_SIMULATION_SEEDS=1000 \
         Integration/test.sh --filter 'CacheScheduleTests|PurgeProtocolTests'
     # The workflows cache .build as the release build.

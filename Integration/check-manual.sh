@@ -270,7 +270,8 @@ check_passwords() {
 is_run_elsewhere() {
     case $1 in
         # .ci/run
-        *Integration/demo.sh* | *Integration/test.sh* | *Packaging/build-deb.sh* | 'swift build '* | *'swift test '*) ;;
+        *Integration/demo.sh* | *Integration/test.sh* | *Integration/simulate.sh* | *Packaging/build-deb.sh*) ;;
+        'swift build '* | *'swift test '*) ;;
         # Packaging/check-repository.sh
         'sudo wget '*/apus.sources* | 'sudo apt update && sudo apt install apus'* | 'git tag '* | *Packaging/release.sh*) ;;
         # Packaging/check-first-day.sh

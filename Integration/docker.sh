@@ -60,7 +60,7 @@ run_demo() {
 }
 
 run_test() {
-    RUN_OPTIONS+=(--sysctl net.ipv6.conf.all.disable_ipv6=0 --env APUS_ONLY --env APUS_LONG_SECONDS --env APUS_SEED)
+    RUN_OPTIONS+=(--sysctl net.ipv6.conf.all.disable_ipv6=0 --env APUS_ONLY --env APUS_SIMULATE --env APUS_LONG_SECONDS --env APUS_SEED)
     run_in_container Integration/test.sh "$@"
 }
 

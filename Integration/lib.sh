@@ -410,6 +410,7 @@ prepare_debug_build() {
     local directory=$APUS_ROOT/.build-debug
     # A subset of the modules has different package dependencies from the full build.
     if [[ -n ${APUS_ONLY:-} ]]; then directory=$APUS_ROOT/.build-only; fi
+    if [[ ${APUS_SIMULATE:-} == 1 ]]; then directory+=-optimized; fi
     directory=${APUS_BUILD_DIRECTORY:-$directory}
     require_build_tools
     use_quick_clang

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Runs the test suite. Installs missing dependencies, including the real clients and servers that the tests use, and passes its options to
-# `swift test`.
+# `swift test`. Simulations and randomized tests run with few seeds; Integration/simulate.sh runs them all.
 #
 #   APUS_ONLY      builds and tests only these modules, such as Gossip,Health
+#   APUS_SIMULATE  with 1, optimizes the simulated modules and runs all seeds
 #   APUS_LONG_SECONDS
 #                  runs only the randomized tests, each for this many seconds and with new inputs
 #   APUS_SEED      runs randomized tests with only this seed, for example to reproduce a failure of a long run

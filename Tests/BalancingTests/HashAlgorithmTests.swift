@@ -1,4 +1,5 @@
 import Base
+import TestTraits
 import Testing
 
 @testable import Balancing
@@ -110,7 +111,7 @@ import Testing
         for key in 0..<200 { #expect(pool.pick(key: UInt64(key)) == 117) }
     }
 
-    @Test(arguments: hashAlgorithms)
+    @Test(arguments: Simulations.cases(hashAlgorithms))
     func most_missing_backends_still_leave_shares_by_weight(algorithm: BalancingAlgorithm) {
         let pool = TestPool(algorithm, weights: (0..<200).map { 1 + $0 % 2 })
         pool.update { backends in

@@ -1,4 +1,5 @@
 import Base
+import TestTraits
 import Testing
 
 @testable import Balancing
@@ -21,7 +22,7 @@ import Testing
         #expect(picks.count { $0 == 0 } == 5 && picks.count { $0 == 1 } == 1)
     }
 
-    @Test func large_pools_keep_their_schedules_short() {
+    @Test(.long) func large_pools_keep_their_schedules_short() {
         let pool = TestPool(.roundRobin, weights: (0..<1000).map { 255 - $0 % 2 })
         pool.update { $0[0].weightFactor = 0.1 }
         #expect((pool.table.firstTier.roundRobinSchedule?.backendSequence.count ?? 0) <= 256_000)

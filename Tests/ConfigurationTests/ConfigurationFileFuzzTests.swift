@@ -63,7 +63,7 @@ import Testing
                 try #require(!error.message.contains("\n"), "\(error)")
             }
         }
-        #expect(loaded > 0, "some changes do no harm")
+        if FuzzSettings.triesAllSeeds { #expect(loaded > 0, "some changes do no harm") }
     }
 
     @Test func encodingAndLineEndingsDoNotMatter() async throws {

@@ -125,7 +125,7 @@ import Testing
             case .unix: try #require(use.allowsUnixSockets)
             }
         }
-        #expect(taken > 100, "there are good ones")
+        if FuzzSettings.triesAllSeeds { #expect(taken > 100, "there are good ones") }
     }
 
     @Test func templatesRoundTrip() async throws {

@@ -75,7 +75,7 @@ struct CommandFuzzTests {
                 try #require(!error.message.isEmpty && error.message.count < 300, "\(body)")
             }
         }
-        #expect(taken > 100, "there are good ones")
+        if FuzzSettings.triesAllSeeds { #expect(taken > 100, "there are good ones") }
     }
 
     @Test("every request gets a response, and only valid ones run a command")

@@ -64,7 +64,7 @@ struct HeadFuzzTests {
             }
             for name in ["host", "x-forwarded-for"] { try #require(names.count { $0 == name } == 1) }
         }
-        #expect(accepted > 100, "mutations leave enough to look at")
+        if FuzzSettings.triesAllSeeds { #expect(accepted > 100, "mutations leave enough to look at") }
     }
 
     @Test("an accepted response is accepted again once rewritten, with the same framing")
@@ -98,7 +98,7 @@ struct HeadFuzzTests {
             try #require(clean.parser.headLength == head.count && isClean(head))
             try #require(isClean(clean.rewrittenResponse()), "\(text(content.bytes).debugDescription)")
         }
-        #expect(understood > 100, "mutations leave enough to look at")
+        if FuzzSettings.triesAllSeeds { #expect(understood > 100, "mutations leave enough to look at") }
     }
 
     @Test("a head parses the same whole or in parts")

@@ -21,7 +21,7 @@ struct HeaderFuzzTests {
             try #require(parsed.headers.last == [name, text(value.utf8)], "\(head.debugDescription)")
             try #require(parsed.headers.count == 2)
         }
-        #expect(taken > 100, "there are good ones")
+        if FuzzSettings.triesAllSeeds { #expect(taken > 100, "there are good ones") }
     }
 
     @Test("Max-Forwards is nil or clamped to one million")

@@ -104,6 +104,6 @@ struct PathFuzzTests {
             let segments = found.split(separator: UInt8(ascii: "/")).map { text($0) }
             try #require(!segments.contains(".") && !segments.contains(".."), "\(text(path))")
         }
-        #expect(clear > 100, "there are clear ones")
+        if FuzzSettings.triesAllSeeds { #expect(clear > 100, "there are clear ones") }
     }
 }

@@ -1,9 +1,10 @@
 import Health
+import TestTraits
 import Testing
 
 /// Cluster-wide health checking of one backend, over many seeds.
 @Suite struct ClusterHealthTests {
-    private static let seeds: [UInt64] = Array(1...8)
+    private static let seeds: [UInt64] = Simulations.cases(1...8)
 
     private func cluster(_ count: Int, _ seed: UInt64) -> SimulatedCluster {
         var cluster = SimulatedCluster(count: count, seed: seed)

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import TestTraits
 import Testing
 
 @testable import Kubernetes
@@ -66,7 +67,7 @@ import Testing
             )
         }
         var (world, random) = (try fresh(), UInt64(0))
-        for step in 0..<300 {
+        for step in 0..<(Simulations.areComplete ? 300 : 30) {
             for _ in 0...step % 3 { try Self.change(&world, &random) }
             var other = try fresh()
             other.objects = world.objects

@@ -99,7 +99,9 @@ import Testing
             requests += client.streams.filter { $0.events.contains(.inboundMessageComplete) }.count
             if client.goAwayCode != nil { goodbyes += 1 }
         }
-        #expect(requests > 100 && goodbyes > 100, "\(requests) requests, \(goodbyes) goodbyes")
+        if FuzzSettings.triesAllSeeds {
+            #expect(requests > 100 && goodbyes > 100, "\(requests) requests, \(goodbyes) goodbyes")
+        }
     }
 
     /// Checks that the strict parser finds exactly one message or rejects it, so that nothing can be smuggled.
@@ -173,7 +175,7 @@ import Testing
             for user in backend.streams { try #require(user.events.contains(.closed)) }
             responses += backend.streams.filter { $0.events.contains(.inboundMessageComplete) }.count
         }
-        #expect(responses > 40, "\(responses) answers")
+        if FuzzSettings.triesAllSeeds { #expect(responses > 40, "\(responses) answers") }
     }
 
     @Test func aMessageSurvivesARoundTrip() async throws {

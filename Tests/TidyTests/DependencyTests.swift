@@ -25,6 +25,21 @@ import Testing
         #expect(wrong == [])
     }
 
+    /// The script runs the optimized modules whole, and selects the tests of the others by their files.
+    @Test("simulate.sh finds every shortened test")
+    func shortenedTestsRunInFull() throws {
+        let script = try #require(tree.all.first { $0.path == "Integration/simulate.sh" })
+        let list = try #require(script.text.split(separator: "\n").first { $0.hasPrefix("OPTIMIZED=") })
+        let whole = list.dropFirst("OPTIMIZED=".count).split(separator: ",").flatMap { ["\($0)", "\($0)Tests"] }
+        let shortened = tree.tests.filter { file in
+            !whole.contains(file.target) && ["checkProperty(", "Simulations."].contains { file.text.contains($0) }
+        }
+        let helpers = shortened.filter { !$0.text.contains("@Test") }.map(\.path)
+        #expect(
+            helpers.sorted() == ["Tests/Support/Fuzzing/PropertyCheck.swift", "Tests/TestTraits/Simulations.swift"]
+        )
+    }
+
     private static func quoted(in text: Substring) -> [String] {
         text.split(separator: "\"", omittingEmptySubsequences: false).enumerated()
             .filter { !$0.offset.isMultiple(of: 2) }.map { String($0.element) }

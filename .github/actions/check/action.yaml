@@ -16,7 +16,9 @@ runs:
     - if: inputs.cache == 'true'
       uses: actions/cache@v5
       with:
-        path: .build-debug
+        path: |
+          .build-debug
+          .build-only-optimized
         key: debug-${{ runner.arch }}-${{ hashFiles('Package.swift', 'Integration/lib.sh', '.github/actions/check/action.yaml') }}
     - if: inputs.cache == 'true'
       uses: actions/cache@v5

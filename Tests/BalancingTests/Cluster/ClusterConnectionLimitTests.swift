@@ -1,5 +1,6 @@
 import Balancing
 import Base
+import TestTraits
 import Testing
 
 @Suite struct ClusterConnectionLimitTests {
@@ -69,7 +70,7 @@ import Testing
         return outcome
     }
 
-    @Test(arguments: [3, 10], [10, 100])
+    @Test(arguments: Simulations.cases([3, 10]), Simulations.cases([10, 100]))
     func nodes_together_exceed_a_limit_by_less_than_their_number(count: Int, max: Int) {
         for lossPercent in [0, 10] {
             let outcomes = [20, 300].flatMap { hold in

@@ -1,4 +1,5 @@
 import Base
+import TestTraits
 import Testing
 
 @testable import Balancing
@@ -141,7 +142,8 @@ import Testing
         #expect(node.acquire(tried: [0, 1, 2, 3]) == .none)
     }
 
-    @Test(arguments: [1, 2, 3, 7, 8, 9, 16, 17, 40, 100, 600]) func ties_are_broken_uniformly(count: Int) {
+    @Test(arguments: [1, 2, 3, 7, 8, 9, 16, 17, 40, 100] + (Simulations.areComplete ? [600] : []))
+    func ties_are_broken_uniformly(count: Int) {
         let node = node(backends(Array(repeating: 1, count: count)), nodes: 1)
         // Without peers there are no ranks, so all backends are equal. A report enables the targets.
         node.setMembers(["node-0", "node-1"])

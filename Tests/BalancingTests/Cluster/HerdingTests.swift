@@ -1,5 +1,6 @@
 import Balancing
 import Base
+import TestTraits
 import Testing
 
 @Suite struct HerdingTests {
@@ -63,7 +64,7 @@ import Testing
         return sum / Double(steps)
     }
 
-    @Test(arguments: [(3, 0), (10, 0), (10, 37), (30, 37)])
+    @Test(arguments: Simulations.cases([(3, 0), (10, 0), (10, 37), (30, 37)]))
     func nodes_do_not_rush_to_the_same_backend(count: Int, spacing: Int) {
         let (filled, summed, own) = (
             Self.unevenness(.waterFilling, nodes: count, spacing: spacing, seed: 1),

@@ -1,5 +1,6 @@
 import Balancing
 import Base
+import TestTraits
 import Testing
 
 /// Weights also apply when each node has only one or two requests in flight.
@@ -43,8 +44,8 @@ import Testing
     }
 
     @Test(
-        arguments: [[3, 1, 1], [2, 1], [10, 1], [8, 4, 2, 1, 1], [100, 50, 50]],
-        [(2, 1), (3, 1), (3, 2), (10, 1)]
+        arguments: Simulations.cases([[3, 1, 1], [2, 1], [10, 1], [8, 4, 2, 1, 1], [100, 50, 50]]),
+        Simulations.cases([(2, 1), (3, 1), (3, 2), (10, 1)])
     )
     func each_backend_gets_its_share(weights: [Int], cluster: (nodes: Int, clients: Int)) {
         for hold in [5, 20] {

@@ -1,5 +1,6 @@
 import Balancing
 import Base
+import TestTraits
 import Testing
 
 /// Simulates the compose scenario `uneven-front`: two of six nodes get 80 % of the requests, and 24 backends that serve one request
@@ -28,7 +29,7 @@ import Testing
         return Double(collisions) / Double(requests)
     }
 
-    @Test(arguments: [1, 2] as [UInt64])
+    @Test(arguments: Simulations.cases([1, 2] as [UInt64]))
     func nodes_rarely_choose_the_same_backend(seed: UInt64) {
         #expect(Self.collisionRate(seed: seed) < 0.15)
     }

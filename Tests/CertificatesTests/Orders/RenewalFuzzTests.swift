@@ -1,11 +1,12 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Certificates
 
 @Suite struct RenewalFuzzTests {
     @Test func names_keep_valid_certificates_within_the_rate_limits() async throws {
-        try await checkProperty(40) { (random: inout FuzzInputGenerator) in
+        try await checkProperty(Simulations.areComplete ? 40 : 1) { (random: inout FuzzInputGenerator) in
             var scenario = RenewalScenario(random)
             for _ in 0..<3 { try scenario.runIncident() }
         }

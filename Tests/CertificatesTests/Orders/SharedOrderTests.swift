@@ -1,11 +1,12 @@
 import Base
+import TestTraits
 import Testing
 
 @testable import Certificates
 
 /// Cluster simulations, each run with many random seeds.
 @Suite struct SharedOrderTests {
-    private static let seeds: ClosedRange<UInt64> = 1...40
+    private static let seeds: [UInt64] = Simulations.cases(1...40)
     private static let names = (1...30).map { "n\($0).test" }
 
     private func started(_ seed: UInt64, names: [String] = Self.names) -> SimulatedCluster {
@@ -29,7 +30,8 @@ import Testing
     }
 
     /// A name's first-ranked member may be busy for longer than the next one waits, so both may claim it.
-    @Test(arguments: 1...10 as ClosedRange<UInt64>) func names_beyond_the_concurrency_limit_are_ordered_once(
+    @Test(arguments: Simulations.cases(1...10 as ClosedRange<UInt64>))
+    func names_beyond_the_concurrency_limit_are_ordered_once(
         seed: UInt64
     ) {
         let names = (1...200).map { "n\($0).test" }
@@ -81,7 +83,7 @@ import Testing
         #expect(cluster.orders.values.allSatisfy { $0 == 1 })
     }
 
-    @Test func certificates_are_renewed_once_after_two_thirds_of_their_time() {
+    @Test(.long) func certificates_are_renewed_once_after_two_thirds_of_their_time() {
         var cluster = started(2)
         cluster.run(.seconds(55 * 86_400))
         #expect(cluster.orders["n1.test"] == 1)

@@ -1,4 +1,5 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -19,7 +20,7 @@ import Testing
         #expect(time != nil)
     }
 
-    @Test(arguments: [true, false], [3, 20, 50])
+    @Test(arguments: Simulations.cases([true, false]), Simulations.cases([3, 20, 50]))
     func a_crash_is_known_everywhere_within_five_seconds(sendsLoad: Bool, count: Int) throws {
         for seed in 1...(count == 50 ? 2 : 5) {
             var network = cluster(count, seed: UInt64(seed), loss: 0.02, sendsLoad: sendsLoad)
@@ -33,7 +34,7 @@ import Testing
         }
     }
 
-    @Test func several_crashes_at_once_are_known_everywhere() throws {
+    @Test(.long) func several_crashes_at_once_are_known_everywhere() throws {
         var worst = Duration.zero
         for seed in 1...3 {
             var network = cluster(30, seed: UInt64(seed))
@@ -47,7 +48,7 @@ import Testing
         #expect(worst <= .seconds(8))
     }
 
-    @Test(arguments: [true, false]) func ten_percent_loss_causes_no_false_deaths(sendsLoad: Bool) {
+    @Test(.long, arguments: [true, false]) func ten_percent_loss_causes_no_false_deaths(sendsLoad: Bool) {
         for count in [2, 3, 10] {
             for seed in 1...4 {
                 var network = cluster(count, seed: UInt64(seed), loss: 0.1, sendsLoad: sendsLoad)
@@ -61,7 +62,7 @@ import Testing
         }
     }
 
-    @Test func a_node_that_crashes_and_restarts_at_once_is_back_with_its_new_epoch() {
+    @Test(.long) func a_node_that_crashes_and_restarts_at_once_is_back_with_its_new_epoch() {
         for seed in 1...4 {
             var network = cluster(10, seed: UInt64(seed), loss: 0.1)
             _ = network.run(atMost: .seconds(10)) { $0.isConverged }
@@ -75,7 +76,7 @@ import Testing
         }
     }
 
-    @Test func one_node_whose_udp_is_blocked_is_seen_through_tcp_and_nothing_flaps() {
+    @Test(.long) func one_node_whose_udp_is_blocked_is_seen_through_tcp_and_nothing_flaps() {
         for seed in 1...3 {
             var network = GossipTestNetwork(seed: UInt64(seed))
             network.isUDPBlocked = { $0 == 3 || $1 == 3 }
@@ -102,7 +103,7 @@ import Testing
         }
     }
 
-    @Test func partial_partition_causes_no_false_deaths() {
+    @Test(.long) func partial_partition_causes_no_false_deaths() {
         for seed in 1...3 {
             var network = GossipTestNetwork(seed: UInt64(seed))
             network.isUDPBlocked = { ($0, $1) == (1, 2) || ($0, $1) == (2, 1) }

@@ -88,7 +88,7 @@ import Testing
                 try #require(DecodedGossipMessage.all(writer.bytes) == [message], "\(payload)")
             }
         }
-        #expect(readable > 10_000)
+        if FuzzSettings.triesAllSeeds { #expect(readable > 10_000) }
     }
 
     @Test func machine_keeps_its_identity_on_any_input() async throws {

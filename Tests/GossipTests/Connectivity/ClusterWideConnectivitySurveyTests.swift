@@ -1,4 +1,5 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -83,7 +84,7 @@ import Testing
         #expect(findings.members.map(\.name) == ["n0", "n1"] && findings.failedPaths == [])
     }
 
-    @Test func a_hundred_members_are_queried_in_seconds_with_few_exchanges_at_a_time() throws {
+    @Test(.long) func a_hundred_members_are_queried_in_seconds_with_few_exchanges_at_a_time() throws {
         var network = try cluster(100, seed: 8)
         network.deliver(.surveyConnectivity, to: 0)
         var most = 0

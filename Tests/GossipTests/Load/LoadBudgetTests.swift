@@ -1,4 +1,5 @@
 import Base
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -53,7 +54,7 @@ import Testing
         #expect(dense.known.count == 2_000)
     }
 
-    @Test func counts_outlast_an_outage_and_a_slow_refresh() {
+    @Test(.long) func counts_outlast_an_outage_and_a_slow_refresh() {
         var stream = Stream(budget: 1_200)
         for index in 0..<2_000 { stream.report.backendCounts[index].inFlight = 1 }
         for _ in 0..<200 { stream.tick() }
@@ -87,7 +88,7 @@ import Testing
         #expect(stream.usage == 10 * 64 * 5)
     }
 
-    @Test func a_node_among_1024_receives_under_two_megabytes_a_second() {
+    @Test(.long) func a_node_among_1024_receives_under_two_megabytes_a_second() {
         var (stream, random) = (
             Stream(budget: GossipStateMachine.loadBytesPerSecond / 1_023), FastRandomGenerator(seed: 1)
         )

@@ -1,5 +1,6 @@
 import Base
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -94,7 +95,7 @@ import Testing
         )
     }
 
-    @Test func a_hundred_members_know_everyones_load_within_ticks_for_far_fewer_packets() {
+    @Test(.long) func a_hundred_members_know_everyones_load_within_ticks_for_far_fewer_packets() {
         var network = GossipTestNetwork(seed: 4)
         for index in 0..<100 { network.add("n\(index)", seeds: [0, 1]) }
         for index in 0..<100 { network.nodes[index].report = report(index, 0) }

@@ -1,4 +1,5 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -86,7 +87,7 @@ import Testing
         #expect(effects.gone.isEmpty)
     }
 
-    @Test func all_nodes_forget_it_and_it_stays_forgotten() throws {
+    @Test(.long) func all_nodes_forget_it_and_it_stays_forgotten() throws {
         for seed in 1...4 {
             var network = GossipTestNetwork(seed: UInt64(seed))
             network.loss = 0.1
@@ -122,7 +123,7 @@ import Testing
         }
     }
 
-    @Test func a_member_that_lives_beyond_a_split_is_back_when_it_heals() throws {
+    @Test(.long) func a_member_that_lives_beyond_a_split_is_back_when_it_heals() throws {
         for seed in 1...4 {
             var network = GossipTestNetwork(seed: UInt64(seed))
             for index in 0..<6 { network.add("n\(index)", seeds: [0, 1]) }

@@ -1,4 +1,5 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -22,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func light_packet_loss_logs_nothing() {
+    @Test(.long) func light_packet_loss_logs_nothing() {
         var network = network()
         network.loss = 0.05
         network.run(for: .seconds(300))

@@ -1,4 +1,5 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -51,7 +52,9 @@ import Testing
         #expect(harness.recorded.exchanges.isEmpty && harness.machine.localHealth.multiplier == 1)
     }
 
-    @Test(arguments: [1_200, 3_000, 5_000, 20_000]) func a_paused_node_accuses_nobody(milliseconds: Int) {
+    @Test(arguments: Simulations.cases([1_200, 3_000, 5_000, 20_000])) func a_paused_node_accuses_nobody(
+        milliseconds: Int
+    ) {
         for seed in 1...4 {
             var network = GossipTestNetwork(seed: UInt64(seed))
             network.loss = 0.05

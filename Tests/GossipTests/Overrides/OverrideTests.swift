@@ -1,4 +1,5 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -196,7 +197,7 @@ import Testing
         #expect(effects == [.log(.limitReached(.nameLength))])
     }
 
-    @Test func an_override_reaches_everybody_fast_in_spite_of_loss() {
+    @Test(.long) func an_override_reaches_everybody_fast_in_spite_of_loss() {
         var times: [Duration] = []
         for seed in 1...8 {
             var network = GossipTestNetwork(seed: UInt64(seed))

@@ -1,4 +1,5 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Gossip
@@ -218,7 +219,7 @@ import Testing
         #expect(transfer().healthReports == [GossipHarness.identity(1): [late]])
     }
 
-    @Test func a_partition_of_any_length_heals_within_seconds_and_overrides_of_both_sides_merge() {
+    @Test(.long) func a_partition_of_any_length_heals_within_seconds_and_overrides_of_both_sides_merge() {
         for seed in 1...4 {
             var network = GossipTestNetwork(seed: UInt64(seed))
             network.loss = 0.05

@@ -124,7 +124,9 @@ import Testing
             requests += peer.streams.count { $0.events.contains(.inboundMessageComplete) }
             if peer.closeCode != nil { closed += 1 }
         }
-        #expect(requests > 100 && closed > 50, "\(requests) requests, \(closed) closed")
+        if FuzzSettings.triesAllSeeds {
+            #expect(requests > 100 && closed > 50, "\(requests) requests, \(closed) closed")
+        }
     }
 
     @Test func corruptPacketsDoNotCloseTheConnection() async throws {

@@ -31,7 +31,7 @@ import Testing
         ", strict_health: true, health_check: {path: /}, max_connections: 2, retries: {on: [503, connect_failure]}",
     ]
 
-    @Test(arguments: 0..<24)
+    @Test(arguments: Simulations.cases(0..<24))
     func schedules(part: Int) throws {
         let pools = try Self.pools.map { try ProxyHarness.configuration($0) }
         for number in 0..<100 {

@@ -1,16 +1,17 @@
 import Balancing
 import Glibc
+import TestTraits
 import Testing
 
 /// Compares the project's policy with others in a simulated cluster.
 ///
-/// The small comparison is part of every test run. `APUS_EVALUATION=full swift test -c release -Xswiftc -enable-testing
+/// The small comparison runs with the simulations. `APUS_EVALUATION=full swift test -c release -Xswiftc -enable-testing
 /// --filter Evaluation` prints the whole table, in minutes.
 @Suite("Evaluation of balancing", .serialized)
 struct EvaluationTests {
     private static let isFull = getenv("APUS_EVALUATION").map { strcmp($0, "full") == 0 } ?? false
 
-    @Test("water filling is closer to a perfect central balancer than the baseline policies")
+    @Test("water filling is closer to a perfect central balancer than the baseline policies", .long)
     func small() throws {
         var table = ComparisonTable()
         print(ComparisonTable.head)
@@ -40,7 +41,7 @@ struct EvaluationTests {
         #expect(mean - 1 < 0.5 * (table.geometricMean(.local) - 1))
     }
 
-    @Test("a new, idle backend does not cause herding")
+    @Test("a new, idle backend does not cause herding", .long)
     func join() throws {
         var scenario = try #require(BalancingScenario.incidents.first)
         (scenario.runs, scenario.workers, scenario.requests) = (2, 1, 1500)
@@ -50,7 +51,7 @@ struct EvaluationTests {
         #expect(filling.meanPeak < rush.meanPeak)
     }
 
-    @Test("aligned reports balance as well as staggered ones")
+    @Test("aligned reports balance as well as staggered ones", .long)
     func alignedReports() throws {
         var join = try #require(BalancingScenario.incidents.first)
         (join.workers, join.requests) = (1, 1500)

@@ -1,3 +1,4 @@
+import TestTraits
 import Testing
 
 /// Compares the simulated backends and traffic with formulas of queueing theory.
@@ -14,7 +15,7 @@ struct QueueingTheoryTests {
         abs(value - expected) < 0.07 * expected
     }
 
-    @Test("one worker, first in, first out: a mean response of service / (1 - load)")
+    @Test("one worker, first in, first out: a mean response of service / (1 - load)", .long)
     func oneWorker() {
         let scenario = Self.one { ($0.workers, $0.load) = (1, 0.6) }
         #expect(isNear(EvaluatedPolicy.central.run(scenario).meanResponse, 0.020 / 0.4))
@@ -27,7 +28,7 @@ struct QueueingTheoryTests {
         #expect(isNear(EvaluatedPolicy.central.run(scenario).meanResponse, 0.020 + 0.596 * 0.025))
     }
 
-    @Test("processor sharing is insensitive to the service time distribution")
+    @Test("processor sharing is insensitive to the service time distribution", .long)
     func processorSharing() {
         let scenario = Self.one {
             ($0.workers, $0.load) = (1, 0.6)

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 /// Simulates gossip in whole clusters with seeded scenarios, checked by ``InvariantChecker``.
 ///
-/// A failure prints its seed. `APUS_SIMULATION_SEED=123 swift test --filter ClusterSimulation` replays it with a longer
-/// trace. `APUS_SIMULATION_SEEDS=20000` runs more seeds, and `APUS_SIMULATION_FIRST=20001` sets the first one.
+/// A failure prints its seed. `APUS_SIMULATION_SEED=123` replays it with a longer trace. `APUS_SIMULATION_SEEDS=20000`
+/// runs more seeds, and `APUS_SIMULATION_FIRST=20001` sets the first one.
 @Suite("A cluster on a virtual clock and network", .serialized)
 struct ClusterSimulationTests {
     @Test("random scenarios converge in time and violate no invariant")
@@ -12,12 +13,12 @@ struct ClusterSimulationTests {
         let (statistics, failures) = await SeedRunner.run(seeds) { ScenarioGenerator.scenario(seed: $0) }
         for failure in failures { Issue.record("\(failure)") }
         print("figure: simulated clusters:", statistics.summary)
-        guard SeedRunner.replayed == nil, failures.isEmpty else { return }
+        guard !SeedRunner.isSingleSeed, failures.isEmpty else { return }
         #expect(SimulationStatistics.milliseconds(statistics.overridesAtAll, quantile: 0.99) <= 300)
         #expect(SimulationStatistics.milliseconds(statistics.crashes, quantile: 1) <= 5_000)
     }
 
-    @Test("hard cases", arguments: NamedScenario.all)
+    @Test("hard cases", arguments: Simulations.cases(NamedScenario.all))
     func named(scenario: NamedScenario) async {
         let (statistics, failures) = await SeedRunner.run(SeedRunner.seeds(scenario.seeds)) {
             scenario.scenario(seed: $0)

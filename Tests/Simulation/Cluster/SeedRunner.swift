@@ -1,17 +1,21 @@
 import Dispatch
 import Glibc
 import Synchronization
+import TestTraits
 
 /// Runs scenarios for many seeds on dedicated threads, so that concurrent tests are not starved.
 enum SeedRunner {
     private static let threads = 2
 
-    /// The seed to replay, from the environment: `APUS_SIMULATION_SEED=123 swift test --filter Simulation`.
+    /// The seed to replay, from the environment: `APUS_SIMULATION_SEED=123`.
     static let replayed: UInt64? = number("APUS_SIMULATION_SEED")
     /// How many seeds to run instead of the usual number, from the environment: `APUS_SIMULATION_SEEDS=20000`.
     private static let count = number("APUS_SIMULATION_SEEDS")
     /// The first seed, from the environment: `APUS_SIMULATION_FIRST=10001`.
     private static let first = number("APUS_SIMULATION_FIRST") ?? 1
+
+    /// Whether each test runs one seed, which is too few for assertions on statistics.
+    static let isSingleSeed: Bool = replayed != nil || (count == nil && !Simulations.areComplete)
 
     private static func number(_ name: String) -> UInt64? {
         getenv(name).flatMap { UInt64(String(cString: $0)) }
@@ -20,9 +24,9 @@ enum SeedRunner {
     /// The seeds to run: the one to replay, or as many as the environment says, or else the usual number.
     static func seeds(usually count: UInt64) -> [UInt64] { self.seeds(self.count ?? count) }
 
-    /// The seed to replay, or `count` consecutive seeds.
+    /// The seed to replay, or `count` consecutive seeds, of which a short run takes the first.
     static func seeds(_ count: UInt64) -> [UInt64] {
-        replayed.map { [$0] } ?? (0..<max(1, count)).map { first &+ $0 }
+        isSingleSeed ? [replayed ?? first] : (0..<max(1, count)).map { first &+ $0 }
     }
 
     private struct Results: Sendable {
@@ -68,7 +72,7 @@ enum SeedRunner {
         return """
             \(violation)
             \(scenario.summary)
-            To reproduce: APUS_SIMULATION_SEED=\(scenario.seed) swift test --filter Simulation
+            To reproduce: APUS_SIMULATION_SEED=\(scenario.seed) Integration/simulate.sh --filter Simulation
             \(trace)
             """
     }

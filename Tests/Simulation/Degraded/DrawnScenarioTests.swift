@@ -39,7 +39,8 @@ import Testing
             finished.withLock { $0.append(result) }
         }
         let results = try finished.withLock { $0 }.map { try $0.get() }
-        guard SeedRunner.replayed == nil else { return }
+        #expect(results.allSatisfy { $0.defaults - $0.off < 0.3 })
+        guard !SeedRunner.isSingleSeed else { return }
         let failed = (
             defaults: mean(results.map(\.defaults)), off: mean(results.map(\.off)),
             ejection: mean(results.map(\.ejection))
@@ -53,7 +54,6 @@ import Testing
             "worst losses to off: \(losses.sorted().suffix(5)); resends added \(mean(resends)) in \(resends.count) peaks"
         )
         #expect(Double(losses.count { $0 > 0.2 }) <= (0.002 * Double(results.count)).rounded())
-        #expect(losses.allSatisfy { $0 < 0.3 })
         #expect(mean(resends) <= 0.01)
         #expect(failed.defaults < min(failed.off, failed.ejection))
         #expect(Double(worse.off) <= (0.025 * Double(results.count)).rounded(.up))

@@ -39,7 +39,7 @@ struct HealthSimulationTests {
         print(
             "figure: a dead backend is out after \(times.map(SimulationStatistics.spread)), by this rule and by the majority"
         )
-        guard SeedRunner.replayed == nil else { return }
+        guard !SeedRunner.isSingleSeed else { return }
         for quantile in [0.5, 0.9, 0.99] {
             let (now, before) = (times[0], times[1])
             let allowed = SimulationStatistics.milliseconds(before, quantile: quantile) + 100

@@ -1,4 +1,5 @@
 import ClusterLimits
+import TestTraits
 import Testing
 
 /// In every mode, a cluster serves about as much as independent proxies that split the limit, and no node starves.
@@ -9,7 +10,7 @@ import Testing
         return simulation.admissions.filter { $0.time > start }
     }
 
-    @Test(arguments: ["lan", "regions", "one-way loss", "throttled coordinator", "throttled member"], [3, 6])
+    @Test(.long, arguments: ["lan", "regions", "one-way loss", "throttled coordinator", "throttled member"], [3, 6])
     func each_saturated_node_gets_its_share(network: String, nodes: Int) {
         var scenario = LimitScenario(
             nodes: nodes,
@@ -36,15 +37,16 @@ import Testing
         #expect(peak <= scenario.limit + (network == "lan" ? 0 : nodes - 1))
     }
 
-    @Test(arguments: [false, true]) func a_distant_member_or_throttled_coordinator_delays_nobody_else(isThrottled: Bool)
-    {
+    @Test(.long, arguments: [false, true]) func a_distant_member_or_throttled_coordinator_delays_nobody_else(
+        isThrottled: Bool
+    ) {
         var scenario = LimitScenario(limit: 2, requestDuration: 0.02, load: 0.25, duration: 20)
         if isThrottled { scenario.throttledNode = 0 } else { scenario.farRoundTrip = 0.06 }
         let waits = admissions(scenario, after: 8).filter { $0.node == 1 }.map(\.wait).sorted()
         #expect(waits[waits.count * 3 / 4] < 0.005)
     }
 
-    @Test(arguments: [(0.2, 1.5), (0.2, 3), (0.01, 5)])
+    @Test(.long, arguments: [(0.2, 1.5), (0.2, 3), (0.01, 5)])
     func newest_first_serves_fresh_requests_on_every_node(duration: Double, load: Double) {
         let scenario = LimitScenario(
             backends: 3,

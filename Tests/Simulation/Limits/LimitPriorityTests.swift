@@ -1,4 +1,5 @@
 import Balancing
+import TestTraits
 import Testing
 
 /// A crawler offers twice the capacity of eight slots, while a few requests of a higher priority arrive.
@@ -32,7 +33,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [false, true], [false, true])
+    @Test(.long, arguments: [false, true], [false, true])
     func a_free_slot_goes_to_the_highest_priority_of_any_node(isNewestFirst: Bool, isApart: Bool) {
         var scenario = Self.overload
         (scenario.isNewestFirst, scenario.isUrgentTrafficApart, scenario.loss) = (isNewestFirst, isApart, 0.02)
@@ -53,7 +54,7 @@ import Testing
         #expect(outcome.served == 1 && outcome.wait < 0.1, "\(outcome)")
     }
 
-    @Test(arguments: ["older member", "regions", "one-way loss"], [QueuePriority.high, .normal])
+    @Test(.long, arguments: ["older member", "regions", "one-way loss"], [QueuePriority.high, .normal])
     func each_node_keeps_its_priorities_without_a_shared_order(obstacle: String, urgent: QueuePriority) {
         var scenario = Self.overload
         (scenario.priorities, scenario.limit) = ((urgent, .low), 9)
@@ -64,7 +65,9 @@ import Testing
         #expect(outcome.served == 1 && outcome.wait < 0.3 && outcome.utilization > 0.9, "\(outcome)")
     }
 
-    @Test(arguments: [QueuePriority.high, .low]) func one_priority_alone_is_as_fast_as_none(priority: QueuePriority) {
+    @Test(.long, arguments: [QueuePriority.high, .low]) func one_priority_alone_is_as_fast_as_none(
+        priority: QueuePriority
+    ) {
         var scenario = Self.overload
         (scenario.skew, scenario.roundTrip) = (1, 0.01)
         let control = Outcome(scenario)

@@ -1,5 +1,6 @@
 import Balancing
 import ClusterLimits
+import TestTraits
 import Testing
 
 @Suite struct LimitSimulationTests {
@@ -57,7 +58,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [3, 8], [0, 0.05])
+    @Test(.long, arguments: [3, 8], [0, 0.05])
     func latency_is_close_to_that_of_one_node(nodes: Int, loss: Double) {
         func meanLatency(nodes: Int) -> Double {
             let admissions = run(
@@ -68,7 +69,7 @@ import Testing
         #expect(meanLatency(nodes: nodes) / meanLatency(nodes: 1) < 1.05)
     }
 
-    @Test(arguments: LimitScenario.Fault.allCases, [0, 1])
+    @Test(.long, arguments: LimitScenario.Fault.allCases, [0, 1])
     func a_fault_delays_requests_by_less_than_a_second(fault: LimitScenario.Fault, node: Int) {
         let scenario = LimitScenario(
             limit: 2,
@@ -100,7 +101,7 @@ import Testing
         #expect(simulation.fallbacks == (fallsBack ? [.slowLink] : []))
     }
 
-    @Test func slow_requests_have_exact_limits_on_100_nodes() {
+    @Test(.long) func slow_requests_have_exact_limits_on_100_nodes() {
         let simulation = run(
             LimitScenario(nodes: 100, backends: 8, limit: 4, requestDuration: 1, load: 0.8),
             drainTime: 2
@@ -110,7 +111,7 @@ import Testing
         #expect(meanWait < 0.1)
     }
 
-    @Test func many_limits_are_split_over_packets() {
+    @Test(.long) func many_limits_are_split_over_packets() {
         let simulation = LimitSimulation(
             LimitScenario(backends: 200, requestDuration: 1, load: 0.1, loss: 0.05, duration: 3),
             drainTime: 2
@@ -119,7 +120,7 @@ import Testing
         #expect(simulation.fallbacks.isEmpty && simulation.fillAllSlots() == 200)
     }
 
-    @Test(arguments: [3, 8, 11, 20, 100, 1_000])
+    @Test(.long, arguments: [3, 8, 11, 20, 100, 1_000])
     func packets_are_capped_at_any_request_rate(nodes: Int) {
         let scenario = LimitScenario(
             nodes: nodes,

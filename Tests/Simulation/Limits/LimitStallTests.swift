@@ -1,5 +1,6 @@
 import Base
 import ClusterLimits
+import TestTraits
 import Testing
 
 /// A node that keeps stalling hurts only its own clients, and nothing less than that costs exactness.
@@ -49,7 +50,7 @@ import Testing
         #expect(cluster.latency <= 1.25 * independent.latency && cluster.failures <= independent.failures, comment)
     }
 
-    @Test(arguments: [(0, 0.3, 0.1), (0, 0.08, 0.02), (1, 1.25, 1.25)])
+    @Test(.long, arguments: [(0, 0.3, 0.1), (0, 0.08, 0.02), (1, 1.25, 1.25)])
     func healthy_nodes_keep_up_with_independent_proxies(node: Int, stopped: Double, running: Double) {
         var scenario = LimitScenario(backends: 1, limit: 9, load: 0.8, duration: 20, throttledNode: node, patience: 2)
         scenario.stalls = .init(stopped: stopped, running: running)

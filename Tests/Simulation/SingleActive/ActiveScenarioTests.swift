@@ -1,10 +1,11 @@
+import TestTraits
 import Testing
 
 @testable import Health
 
 @Suite("One active backend in particular situations")
 struct ActiveScenarioTests {
-    private static let seeds = Array(UInt64(1)...4)
+    private static let seeds = Simulations.cases(UInt64(1)...4)
 
     /// Returns a cluster that writes to server a.
     private func cluster(_ hosts: [Int] = [0, 1, 2], quorum: Int? = nil, seed: UInt64 = 1) -> ActiveNetwork {

@@ -7,11 +7,13 @@ import Darwin
 #endif
 
 /// Fuzz test settings from the environment.
-enum FuzzSettings {
+package enum FuzzSettings {
     /// The duration of each test in a long run; nil for a normal run.
     static let time: Duration? = number("APUS_LONG_SECONDS").map { .seconds(Int64(clamping: $0)) }
     /// The single seed to replay, if any.
     static let seed = number("APUS_SEED")
+    /// Whether a test gets at least all its fixed seeds, which assertions on its coverage need.
+    package static let triesAllSeeds: Bool = seed == nil && (time != nil || number("APUS_SIMULATE") == 1)
 
     /// Writes a line unbuffered, so that a crash cannot lose it.
     static func log(_ line: String) {

@@ -1,11 +1,11 @@
 /// Checks a property against many inputs, each generated from its own seed.
 ///
-/// A normal run uses a few hundred fixed seeds and takes well under a second. `APUS_LONG_SECONDS=600` runs each test
-/// that long with fresh seeds, and `APUS_SEED=N` replays one seed. `Integration/test.sh` selects these tests by the
-/// word "fuzz" in the function or suite name.
+/// `Integration/simulate.sh` tries all the fixed seeds, and `Integration/test.sh` the first tenth. `APUS_SEED=N`
+/// replays one seed. `APUS_LONG_SECONDS=600` runs each test that long with fresh seeds; `Integration/test.sh` then
+/// selects the tests by the word "fuzz" in the function or suite name.
 ///
 /// - Parameters:
-///   - count: The number of seeds in a normal run.
+///   - count: The number of fixed seeds.
 ///   - file: The test's file, for messages.
 ///   - function: The test's function, for messages.
 ///   - property: Generates and checks one input. Use `try #require` to stop at the first failure.
@@ -30,16 +30,16 @@ package func checkProperty(
     }
     if let seed = FuzzSettings.seed { return try await attempt(seed) }
     guard let time = FuzzSettings.time else {
-        for seed in 0..<count { try await attempt(seed) }
+        for seed in 0..<(FuzzSettings.triesAllSeeds ? count : (count + 9) / 10) { try await attempt(seed) }
         return
     }
     let clock = ContinuousClock()
     let start = clock.now
-    // Start far from the seeds of normal runs.
+    // Start far from the fixed seeds.
     var seed = UInt64.random(in: 1 << 32...1 << 62)
     var (tried, slowest, slowestSeed) = (0, Duration.zero, seed)
     var (before, lastYield) = (start, start)
-    // Tests that assert on their coverage need at least as many inputs as in a normal run.
+    // Tests that assert on their coverage need at least as many inputs as there are fixed seeds.
     while before - start < time || tried < count {
         try await attempt(seed)
         let now = clock.now

@@ -6,7 +6,8 @@ import Testing
 @Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct CacheScheduleTests {
     @Test func schedules() throws {
         var (statuses, saved, backgroundTicks) = (Set<String>(), 0, 0)
-        let count = getenv("APUS_SIMULATION_SEEDS").flatMap { Int(String(cString: $0)) } ?? 40
+        let usual = Simulations.areComplete ? 40 : 4
+        let count = getenv("APUS_SIMULATION_SEEDS").flatMap { Int(String(cString: $0)) } ?? usual
         for seed in 0..<count {
             let cached = try CacheSchedule(seed: seed, isCached: true)
             let plain = try CacheSchedule(seed: seed, isCached: false)
@@ -23,6 +24,7 @@ import Testing
             saved += plain.fetches - cached.fetches
             backgroundTicks += cached.backgroundTicks
         }
+        guard count >= 40 else { return }
         for word in ["hit", "stale", "collapsed", "304", "credentials"] {
             #expect(statuses.contains { $0.hasSuffix(word) }, "\(word)")
         }
