@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from dataclasses import dataclass
 
-from cluster import MAX_CONNECTIONS, Cluster, Node
+from cluster import CLUSTER_PORTS, MAX_CONNECTIONS, Cluster, Node
 from faults import Impact
 from probes import Lifetime, Observation, SharedState, served_revision
 from rollouts import Rollout
@@ -79,14 +79,21 @@ def nothing_is_in_flight(cluster, node, pools):
 
 
 def no_descriptors_leak(cluster, node, pools):
-    return (count := node.descriptor_count()) > 60 and count
+    kept = len(node.member_connections())
+    return (count := node.descriptor_count() - kept) > 60 and count
+
+
+def idle_connections_are_bounded(cluster: Cluster, node: Node, pools: object) -> dict[int, int]:
+    """A node keeps up to four connections to each member, so its own port has up to four from each."""
+    limits = {CLUSTER_PORTS[node.number]: 4 * len(cluster.nodes)}
+    return {port: count for port, count in Counter(node.member_connections()).items() if count > limits.get(port, 4)}
 
 
 def purges_are_confirmed(cluster, node, pools):
     return not node.is_old and set(node.call("/v1/purge", "POST", {"tags": ["unused"]})["not_reached"]) - cluster.lost
 
 
-IDLE = [nothing_is_in_flight, no_descriptors_leak, purges_are_confirmed]
+IDLE = [nothing_is_in_flight, no_descriptors_leak, idle_connections_are_bounded, purges_are_confirmed]
 
 
 # Checkers of what happened during a round.

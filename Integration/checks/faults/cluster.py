@@ -32,6 +32,10 @@ from traffic import (
 
 LISTENERS = ["db", "quorum", "limited", "web", "cached", "probe"]
 SERVERS = {name: f"10.0.1.{index}" for index, name in enumerate("abcxy", 1)}
+# By node number.
+CLUSTER_PORTS = range(7000, 7100)
+# The state's code in /proc/net/tcp.
+ESTABLISHED = "01"
 MAX_CONNECTIONS = 2
 CLIENT_LIMIT = 2
 # Every node that joins gets an unused address.
@@ -89,7 +93,7 @@ class Node:
 
     @property
     def gossip_address(self) -> str:
-        return f"{self.host}:{7000 + self.number}"
+        return f"{self.host}:{CLUSTER_PORTS[self.number]}"
 
     def configure(self):
         listeners = {name: {"address": f"{self.host}:{self.port(name)}", "pool": name} for name in self.pools}
@@ -148,6 +152,19 @@ class Node:
 
     def descriptor_count(self):
         return len(list(Path(f"/proc/{self.process.pid}/fd").iterdir()))
+
+    def member_connections(self) -> list[int]:
+        """Returns the cluster port of each established connection to or from a member."""
+        sockets = set()
+        for descriptor in Path(f"/proc/{self.process.pid}/fd").iterdir():
+            with suppress(FileNotFoundError):
+                sockets.add(str(descriptor.readlink()))
+        ports = []
+        for line in Path(f"/proc/{self.process.pid}/net/tcp").read_text().splitlines()[1:]:
+            _, local, remote, state, _, _, _, _, _, inode, *_ = line.split()
+            if state == ESTABLISHED and f"socket:[{inode}]" in sockets:
+                ports += [port for address in (local, remote) if (port := int(address.split(":")[1], 16)) in CLUSTER_PORTS]
+        return ports
 
 
 class Cluster:

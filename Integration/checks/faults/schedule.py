@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from checkers import HISTORY, IDLE, STATE, Round, has_timed_out
-from cluster import SERVERS, Cluster, Node, longest_cpu_wait
+from cluster import CLUSTER_PORTS, SERVERS, Cluster, Node, longest_cpu_wait
 from faults import CHANGES, FAULTS, SWITCHES, Impact, raise_weight
 from rollouts import Departure, Rollout, roll_out
 from scenarios import QUORUM, Plan, changing_hosts
@@ -176,6 +176,7 @@ def sabotage():
     cluster.lan.separate([last.host], [*cluster.hosts_except(last.host), SERVERS[round.writers["db"]]])
     cluster.purge(first)
     cluster.purges[0].not_reached.remove(last.name)
+    connections += [socket.create_connection((first.host, CLUSTER_PORTS[first.number])) for _ in range(20)]
     settle(lambda: remaining() - {"no_node_crashes", "clients_can_write", "nodes_are_ready"})
     last.process.kill()
     for name in "abc":
