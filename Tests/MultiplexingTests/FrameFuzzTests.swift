@@ -175,7 +175,7 @@ import Testing
             for user in backend.streams { try #require(user.events.contains(.closed)) }
             responses += backend.streams.filter { $0.events.contains(.inboundMessageComplete) }.count
         }
-        if FuzzSettings.triesAllSeeds { #expect(responses > 40, "\(responses) answers") }
+        if FuzzSettings.triesAllSeeds { #expect(responses > 40, "\(responses) responses") }
     }
 
     @Test func aMessageSurvivesARoundTrip() async throws {

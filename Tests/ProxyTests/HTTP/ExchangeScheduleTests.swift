@@ -250,10 +250,10 @@ import Testing
             for client in self.clients {
                 let responses = client.wire.text.components(of: "HTTP/1.1 ")
                 let count = client.requests.count
-                if responses > count { self.violations.append("\(responses) answers to \(count) requests") }
+                if responses > count { self.violations.append("\(responses) responses to \(count) requests") }
                 // An open connection must have a response for every request.
                 if !client.wire.isClosed, !client.hasClosed, client.bodyLeft == 0, responses < count {
-                    self.violations.append("\(responses) answers to \(count) requests on an open connection")
+                    self.violations.append("\(responses) responses to \(count) requests on an open connection")
                 }
             }
             for (number, request) in self.requests.enumerated() where request.sent > (request.mayRepeat ? 5 : 1) {
