@@ -33,7 +33,7 @@ LIMITS = {
     "threads": 4,
     # Shared tables are logs, which grow until their next compaction.
     "state_kib": 256,
-    # CPU microseconds per second. This one may also double, because the same work costs more on a busy machine.
+    # CPU microseconds per second. This one may also double, because the cost of the same work on a virtual machine varies that much.
     "idle_cpu_us": 2000,
 }
 COLUMNS = ["node", "minutes", *LIMITS]
