@@ -15,7 +15,7 @@ final class LingeringCloseReader {
     /// The rest of the request's body.
     private var bodyReader: BodyReader
     /// An incomplete framing line of a chunked request body.
-    private var partialLine = ByteBuffer()
+    private var partialLine: ByteBuffer?
     private var uploadRateTracker: MinimumTransferRateTracker?
     private let bodyTimeout: UInt64
     private var discardedByteCount = 0
@@ -63,14 +63,14 @@ final class LingeringCloseReader {
             self.discardedByteCount += receivedBytes.readableBytes
             return self.discardedByteCount <= Self.maxDiscardedBytes
         }
-        var bytes = self.partialLine
-        bytes.writeImmutableBuffer(receivedBytes)
-        self.partialLine = ByteBuffer()
+        self.partialLine?.writeImmutableBuffer(receivedBytes)
+        var bytes: ByteBuffer = self.partialLine.take() ?? receivedBytes
         switch self.bodyReader.read(&bytes, as: .plain, emit: { _ in }) {
         case .complete: return true
         // After a framing error the end of the body is unknown, so stop parsing the remaining input as body.
         case .failed: self.bodyReader = BodyReader(RequestFraming.none)
-        case .needsMore: self.partialLine = bytes
+        // A slice would keep all the consumed bytes in memory, so copy the unread ones.
+        case .needsMore: if bytes.readableBytes > 0 { self.partialLine = ByteBuffer(bytes: bytes.readableBytesView) }
         }
         self.uploadRateTracker?.endWaitingForClient(now: now)
         self.uploadRateTracker?.beginWaitingForClient(now: now)
