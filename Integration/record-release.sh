@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Records a release's output for the backward compatibility tests: Integration/record-release.sh NAME
 #
-# NAME is a case of `Release` in Tests/Support/Releases, and the output directory in Tests/Releases. That directory must already contain
-# the configurations: the previous release's, plus the new keys.
+# NAME is `Release.previous` in Tests/Support/Releases, and the output directory in Tests/Releases. That directory must already contain
+# the configurations: those of the release before it, plus the new keys. Tests/Releases/README.md lists all steps.
 #
 #   APUS  the released program; default: built from this repository. The release must be checked out either way.
 set -euo pipefail

@@ -5,7 +5,7 @@ health: {socket: health}
 admin: {address: "unix:$folder/admin.sock"}
 drain: {notice: 0s, deadline: 2s}
 log: {access: "$folder/access-$instance.log"}
-certificates: {authority: {url: "https://$nobody/directory"}}
+certificates: {acme_server: {url: "https://$nobody/directory"}}
 listeners:
   web:
     address: "127.0.0.1:0"

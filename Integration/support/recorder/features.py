@@ -65,7 +65,7 @@ def of_changes(routes: Routes, work: str) -> None:
     routes.command("weight web/one 2 --expires 1h")
     routes.command("drain web/one --keep")
     routes.request("GET", "/v1/decisions")
-    routes.command("decisions list --json")
+    routes.command("overrides list --json")
     routes.poll("/v1/cluster", '"drain_decision"')
     routes.request("DELETE", "/v1/decisions", {"pool": "web", "backend": "one"})
 
