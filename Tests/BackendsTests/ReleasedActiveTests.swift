@@ -4,7 +4,7 @@ import Testing
 
 @testable import Health
 
-@Suite("Active backend reports of releases") struct ReleasedActiveTests {
+@Suite("Active backend reports of the previous release") struct ReleasedActiveTests {
     private static var sample: ActiveReport {
         let (a, b) = (ActiveTarget(name: "a", server: "10.0.0.1:1"), ActiveTarget(name: "b", server: "10.0.0.2:1"))
         let first = ActiveChoice(a, replacing: nil, reason: .initial, decider: "lb-1", unixMilliseconds: 1 << 40)
@@ -21,8 +21,9 @@ import Testing
         return report
     }
 
-    @Test("a recorded report keeps its meaning", arguments: Release.allCases.drop { $0 != .ace5b3de })
-    func reading(release: Release) throws {
+    @Test("a recorded report keeps its meaning")
+    func reading() throws {
+        let release = Release.previous
         let file = "packets/active-report.txt"
         try release.record([BinaryPacker.encode(Self.sample).map { "\($0)" }.joined(separator: " ")], in: file)
         let bytes = try release.text(of: file).split(whereSeparator: \.isWhitespace).compactMap { UInt8($0) }

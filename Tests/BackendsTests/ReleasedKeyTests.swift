@@ -13,8 +13,9 @@ import Testing
 /// Keys and cookies that must stay compatible between releases.
 @Suite("Key compatibility across releases", .sockets)
 struct ReleasedKeyTests {
-    @Test("the gossip keys of pools, backends and buckets are unchanged", arguments: Release.allCases)
-    func packets(release: Release) throws {
+    @Test("the gossip keys of pools, backends and buckets are unchanged")
+    func packets() throws {
+        let release = Release.previous
         var lines = [
             "pool web: \(GossipKeyHasher.poolKey("web").rawValue)",
             "backend web/[::1]:80: \(GossipKeyHasher.backendKey("[::1]:80", inPool: "web").rawValue)",

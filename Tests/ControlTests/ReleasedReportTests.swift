@@ -5,43 +5,43 @@ import Testing
 
 @testable import Control
 
-/// The report that release `673456c` sends to other members and returns from `/v1/cluster`.
+/// The report that 0.6.0 sends to other members and returns from `/v1/cluster`.
 @Suite("Backward compatibility of reports", .sockets)
 struct ReleasedReportTests {
     private static let packed = """
-        d80406040402f40364019f00000003617069116c656173745f636f6e6e656374696f6e7303d80406040402f403640237\
-        000000036f6e65066170703a38300b31302e302e302e313a3830016102757000000502280106000000046c622d325a00\
-        00d80406040402f403643f0000000374776f0012756e69783a2f72756e2f74776f2e736f636b0004646f776e0a737461\
-        747573203530330c010164000106000000046c622d31000100000000000153000000037765620b302e302e302e303a34\
-        34330468747470011e0102000019323020617420612074696d6520627920636c69656e745f6970011900000006474554\
-        202f61036170690839207065722031733c00000000011f0000000c6c697374656e6572207765620c2f6574632f776562\
-        2e70656d80a4a7da06011c00000080e2cfaa06066e6f746963650f6261636b656e6420697320646f776e
+        d80406040402f4036401cd00000003617069116c656173745f636f6e6e656374696f6e7303d80406040402f40364024400000003\
+        6f6e65066170703a38300b31302e302e302e313a3830016102757000000502280106000000046c622d325a0000d80406040402f4\
+        036400003204736c6f770000000000480000000374776f0012756e69783a2f72756e2f74776f2e736f636b0004646f776e0a7374\
+        61747573203530330c010164000106000000046c622d31000100000000000000640000010000000b636f6e7461696e6572206100\
+        0000010000d804060000000154000000037765620b302e302e302e303a3434330468747470011e01020000193230206174206120\
+        74696d6520627920636c69656e745f6970011900000006474554202f61036170690839207065722031733c000000000001200000\
+        000c6c697374656e6572207765620c2f6574632f7765622e70656d80a4a7da0600011c00000080e2cfaa06066e6f746963650f62\
+        61636b656e6420697320646f776e01200000000b636f6e7461696e65722061056572726f720d756e6b6e6f776e206c6162656c01\
+        1400000000056572726f720c696e76616c69642066696c65010500000064c8010304011b0000000672656c6f6164056572726f72\
+        0c696e76616c69642066696c6500
         """
 
     private static let json = #"""
-        {"certificates":[{"expiry":1800000000,"file":"/etc/web.pem","user":"listener web"}],\#
-        "listeners":[{"address":"0.0.0.0:443","kind":"http","limit":"20 at a time by client_ip","name":"web",\#
-        "routes":[{"limit":"9 per 1s","match":"GET /a","target":"api","traffic":{"failures_per_second":0,\#
-        "in_flight":0,"requests_per_second":1}}],"tls":true,"traffic":{"failures_per_second":0.02,"in_flight":2,\#
-        "requests_per_second":0.5}}],"members":[],\#
-        "messages":[{"level":"notice","member":"lb-1","text":"backend is down","time":1700000000}],\#
-        "node":"lb-1","older":[],"pools":[{"algorithm":"least_connections","backends":[{"address":"10.0.0.1:80",\#
-        "configured_weight":2,"down_seconds":0,"entry":"app:80","in_flight_here":4,"keeps_sessions":false,\#
-        "name":"one","state":"up","traffic":{"failures_per_second":0.1,"in_flight":4,"p50_seconds":0.0008,\#
-        "p99_seconds":0.00241,"requests_per_second":10},"warmth":40,"weight":5,\#
-        "weight_decision":{"expires_seconds":90,"origin":"lb-2"},"zone":"a"},{"address":"unix:/run/two.sock",\#
-        "configured_weight":1,"down_seconds":12,"drain_decision":{"origin":"lb-1"},"in_flight_here":0,\#
-        "keeps_sessions":true,"name":"two","reason":"status 503","state":"down",\#
-        "traffic":{"failures_per_second":0,"in_flight":0,"requests_per_second":0},"warmth":100,"weight":1}],\#
-        "name":"api","states":{"down":1,"up":1},"traffic":{"failures_per_second":0.1,"in_flight":4,\#
-        "p50_seconds":0.0008,"p99_seconds":0.00241,"requests_per_second":10},"waiting":3}],"silent":[],"time":0,\#
+        {"cache":{"bytes":100,"capacity":200,"entries":3,"evictions":4},"certificates":[{"expiry":1800000000,\#
+        "file":"/etc/web.pem","user":"listener web"}],"faults":[{"level":"error","origin":"container a",\#
+        "text":"unknown label"}],"listeners":[{"address":"0.0.0.0:443","kind":"http",\#
+        "limit":"20 at a time by client_ip","name":"web","routes":[{"limit":"9 per 1s","match":"GET /a",\#
+        "target":"api","traffic":{"failures_per_second":0,"in_flight":0,"requests_per_second":1}}],"tls":true,\#
+        "traffic":{"failures_per_second":0.02,"in_flight":2,"requests_per_second":0.5}}],"members":[],\#
+        "messages":[{"level":"notice","member":"lb-1","text":"backend is down","time":1700000000}],"node":"lb-1",\#
+        "older":[],"pools":[{"algorithm":"least_connections","backends":[{"address":"10.0.0.1:80",\#
+        "configured_weight":2,"down_seconds":0,"effective_weight":2.5,"entry":"app:80","in_flight_here":4,\#
+        "keeps_sessions":false,"name":"one","state":"up","traffic":{"failures_per_second":0.1,"in_flight":4,\#
+        "p50_seconds":0.0008,"p99_seconds":0.00241,"requests_per_second":10},"warmth":40,"weight":5,\#
+        "weight_decision":{"expires_seconds":90,"origin":"lb-2"},"weight_reason":"slow","zone":"a"},\#
+        {"address":"unix:/run/two.sock","configured_weight":1,"down_seconds":12,"drain_decision":{"origin":"lb-1"},\#
+        "effective_weight":1,"in_flight_here":0,"keeps_sessions":true,"name":"two","reason":"status 503",\#
+        "standby":true,"state":"down","traffic":{"failures_per_second":0,"in_flight":0,"requests_per_second":0},\#
+        "warmth":100,"weight":1}],"name":"api","origin":"container a","states":{"down":1,"up":1},\#
         "traffic":{"failures_per_second":0.1,"in_flight":4,"p50_seconds":0.0008,"p99_seconds":0.00241,\#
-        "requests_per_second":10}}
+        "requests_per_second":10},"waiting":3}],"silent":[],"time":0,"traffic":{"failures_per_second":0.1,\#
+        "in_flight":4,"p50_seconds":0.0008,"p99_seconds":0.00241,"requests_per_second":10}}
         """#
-
-    /// Fields added since that release.
-    private static let added =
-        #""troubled":[{"name":"two","reason":"status 503","state":"down"},{"name":"one","state":"up"}],"#
 
     private static let report: NodeReport = {
         var (one, two, pool) = (BackendReport(), BackendReport(), PoolReport())
@@ -55,7 +55,10 @@ struct ReleasedReportTests {
         two.downStatus = .init(reason: "status 503", elapsedSeconds: 12.5)
         two.drainOverride = .init(value: true, originNode: "lb-1")
         (pool.name, pool.algorithm, pool.queuedRequestCount) = ("api", "least_connections", 3)
+        (one.weightPercent, one.weightReason, two.isStandby) = (50, "slow", true)
         (pool.traffic, pool.backends) = (one.traffic, [one, two])
+        (pool.configurationSource, pool.isUnrouted) = ("container a", true)
+        (pool.failureWindow.requests, pool.failureWindow.failures) = (600, 6)
         var (route, listener, report) = (RouteReport(), ListenerReport(), NodeReport())
         (route.matchDescription, route.targetDescription, route.rateLimitDescription) = ("GET /a", "api", "9 per 1s")
         route.traffic = TrafficStats(requests: 60, failures: 0, inFlight: 0)
@@ -69,6 +72,11 @@ struct ReleasedReportTests {
             .init(presentedBy: "listener web", file: "/etc/web.pem", expiryUnixSeconds: 1_800_000_000)
         ]
         report.recentLogMessages = [.init(unixSeconds: 1_700_000_000, level: "notice", text: "backend is down")]
+        report.sourceDiagnostics = [.init(sourceName: "container a", level: "error", text: "unknown label")]
+        var (problem, cache) = (NodeProblem(), CacheReport())
+        (problem.kind, problem.level, problem.text) = ("reload", "error", "invalid file")
+        (cache.bytes, cache.capacity, cache.entries, cache.evictions) = (100, 200, 3, 4)
+        (report.problems, report.cache) = ([problem], cache)
         return report
     }()
 
@@ -80,6 +88,8 @@ struct ReleasedReportTests {
         }
         let received = try #require(BinaryPacker.decode(NodeReport.self, in: bytes))
         #expect(try Self.document(received) == Self.json)
+        #expect(received.problems == Self.report.problems)
+        #expect(received.pools.map(\.isUnrouted) == [true] && received.pools.map(\.failureWindow.failures) == [6])
         #expect(BinaryPacker.decode(NodeReport.self, in: BinaryPacker.encode(received)) == received)
     }
 
@@ -92,7 +102,6 @@ struct ReleasedReportTests {
         var overview = ClusterOverview()
         (overview.respondingNode, overview.report) = ("lb-1", report)
         overview.report.beginClusterTotal(firstMember: "lb-1")
-        let text = String(decoding: try JSONDocumentCodec.encode(overview).dropLast(), as: UTF8.self)
-        return text.replacing(Self.added, with: "").replacing(/"effective_weight":[0-9.]+,/, with: "")
+        return String(decoding: try JSONDocumentCodec.encode(overview).dropLast(), as: UTF8.self)
     }
 }

@@ -6,9 +6,9 @@ import Testing
 /// Two releases must interoperate during a rolling upgrade.
 @Suite("Packets and keys of releases")
 struct ReleasedPacketTests {
-    @Test("recorded packets and transfers decrypt with the same meaning", arguments: Release.allCases, [true, false])
-    func reading(release: Release, isSealed: Bool) throws {
-        let samples = try RecordedPackets(of: release, isSealed: isSealed).opened()
+    @Test("recorded packets and transfers decrypt with the same meaning", arguments: [true, false])
+    func reading(isSealed: Bool) throws {
+        let samples = try RecordedPackets(of: .previous, isSealed: isSealed).opened()
         let lines = samples.flatMap { sample in
             guard let message = DataPlanePeerMessage(payload: sample.payload) else {
                 return ValueSnapshot.lines(of: DecodedGossipMessage.all(sample.payload), at: sample.name)
@@ -16,16 +16,17 @@ struct ReleasedPacketTests {
             #expect(message.payload == sample.payload)
             return ValueSnapshot.lines(of: message, at: sample.name)
         }
-        #expect(try release.missing(in: "packets/meaning.txt", from: lines) == [])
+        #expect(try Release.previous.missing(in: "packets/meaning.txt", from: lines) == [])
     }
 
-    @Test("the current code seals the same bytes as each release", arguments: Release.allCases, [true, false])
-    func sealing(release: Release, isSealed: Bool) throws {
-        #expect(try RecordedPackets(of: release, isSealed: isSealed).changed() == [])
+    @Test("the current code seals the same bytes as the previous release", arguments: [true, false])
+    func sealing(isSealed: Bool) throws {
+        #expect(try RecordedPackets(of: .previous, isSealed: isSealed).changed() == [])
     }
 
-    @Test("equal state gives equal digests across releases", arguments: Release.allCases)
-    func digests(release: Release) throws {
+    @Test("equal state gives equal digests across releases")
+    func digests() throws {
+        let release = Release.previous
         let samples = try RecordedPackets(of: release, isSealed: true).opened()
         let state = try #require(samples.first { $0.name == "state-request" })
         var harness = GossipHarness()

@@ -2,22 +2,28 @@ import FoundationEssentials
 
 /// A past release whose output is recorded in `Tests/Releases`.
 ///
-/// Later versions must interpret it the same way.
+/// The stored data of every release must keep its meaning. Configurations, packets and output are recorded only for
+/// ``previous``.
 package enum Release: String, Sendable, CaseIterable {
     /// The first release.
     case a74541a
     /// The first recorded release with ACME certificates, bans, OIDC and rollouts.
     case r52edda9d = "52edda9d"
-    /// The first release with exact connection limits, blocklist snapshots and host drains.
+    /// The first release with blocklist snapshots and host drains.
     case ca20b52c
-    /// Version 0.2.0, the first release with `single_active` and protocol 9.
+    /// Version 0.2.0, the first release with `single_active`.
     case ace5b3de
-    /// Version 0.3.0, the first release with quorums, queue priorities and protocol 10.
+    /// Version 0.3.0, the first release with quorums.
     case r186ca88e = "186ca88e"
-    /// Version 0.4.0, the first release with the cache, sticky tables and protocol 11.
+    /// Version 0.4.0, the first release with sticky tables.
     case r180fe952 = "180fe952"
-    /// Version 0.5.0, the first release with node records and protocol 13.
+    /// Version 0.5.0, the first release with node records.
     case r7f74093d = "7f74093d"
+    /// Version 0.6.0, the first release with on-demand certificates.
+    case c32ae21a
+
+    /// The newest recorded release.
+    package static let previous: Release = .c32ae21a
 
     /// The release that is being recorded: tests write its files before they read them.
     private static let recorded = ProcessInfo.processInfo.environment["APUS_RECORD"]

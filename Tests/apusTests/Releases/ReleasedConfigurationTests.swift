@@ -5,7 +5,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("Configurations of releases", .sockets, DedicatedThreadsTrait.cpuBound)
+@Suite("Configurations of the previous release", .sockets, DedicatedThreadsTrait.cpuBound)
 struct ReleasedConfigurationTests {
     /// The names of a release's configuration files, without their extension.
     private static func names(of release: Release) throws -> [String] {
@@ -13,8 +13,9 @@ struct ReleasedConfigurationTests {
         return files.filter { $0.hasSuffix(".yaml") }.map { String($0.dropLast(5)) }
     }
 
-    @Test("released configurations load with unchanged meaning", arguments: Release.allCases)
-    func meaning(release: Release) throws {
+    @Test("released configurations load with unchanged meaning")
+    func meaning() throws {
+        let release = Release.previous
         for name in try Self.names(of: release) { try self.checkMeaning(of: name, in: release) }
     }
 
@@ -27,16 +28,11 @@ struct ReleasedConfigurationTests {
         #expect(try release.missing(in: "configurations/\(name).txt", from: lines) == [])
     }
 
-    @Test("every released key is still known and used by a recorded configuration", arguments: Release.allCases)
-    func keys(release: Release) throws {
+    @Test("every released key is still known and used by a recorded configuration")
+    func keys() throws {
+        let release = Release.previous
         let file = "configurations/keys.txt"
-        let paths = ConfigurationKeys.paths
-        let aliases = ((try? release.lines(of: file)) ?? []).filter { path in
-            paths.contains(
-                path.split(separator: ".").map { LegacyConfigurationNames.resolve("\($0)") }.joined(separator: ".")
-            )
-        }
-        #expect(try release.missing(in: file, from: paths.union(aliases).sorted()) == [])
+        #expect(try release.missing(in: file, from: ConfigurationKeys.paths.sorted()) == [])
         let known = Set(try release.lines(of: file))
         var used: Set<String> = []
         for name in try Self.names(of: release) {

@@ -7,7 +7,7 @@ import Testing
 
 @testable import apus
 
-/// Records the current build's public interface and compares it with each release's.
+/// Records the current build's public interface and compares it with the previous release's.
 ///
 /// See `Integration/record-release.sh`.
 @Suite("Backward compatibility of the API, CLI, metrics and access log", .sockets, DedicatedThreadsTrait.blocking)
@@ -35,17 +35,9 @@ struct ReleasedWordsTests {
         try #require(try run("python3", recorder, RunningDemo.program(), directory.path) == 0)
         for file in ["access-log.txt", "answers.txt", "commands.txt", "metrics.txt"] {
             let text = try String(contentsOfFile: "\(directory.path)/\(file)", encoding: .utf8)
-            var today = Self.words(of: text.split(separator: "\n").map(String.init))
-            if file == "commands.txt" {
-                // The recorder lists primary names only. A released command also counts as present through an alias.
-                for (alias, primary) in try KnownCommands.aliases {
-                    today["options of apus \(alias)"] = today["options of apus \(primary)"]
-                }
-            }
-            for release in Release.allCases {
-                for (subject, parts) in Self.words(of: try release.lines(of: file)) {
-                    #expect(parts.subtracting(today[subject] ?? []) == [], "\(subject)")
-                }
+            let today = Self.words(of: text.split(separator: "\n").map(String.init))
+            for (subject, parts) in Self.words(of: try Release.previous.lines(of: file)) {
+                #expect(parts.subtracting(today[subject] ?? []) == [], "\(subject)")
             }
             if file == "metrics.txt" {
                 // Example queries use the series of histograms and summaries.

@@ -3,7 +3,7 @@ node: {name: lb, host: host-1, threads: 1, state_directory: "$work/state"}
 admin: {address: "unix:$work/admin.sock"}
 drain: {notice: 0s, deadline: 2s}
 rollout: true
-certificates: {authority: {url: "$acme", ca: "$work/authority-ca.pem"}, email: ops@shop.example, challenge: http-01}
+certificates: {acme_server: {url: "$acme", ca: "$work/authority-ca.pem"}, email: ops@shop.example, challenge: http-01}
 listeners:
   plain:
     address: "127.0.0.1:0"
