@@ -155,10 +155,10 @@ import Testing
     @Test("a changed byte in a file loses at most one page, is reported if it does, and invents no entry")
     func damagedFile() {
         let source = table()
-        var bytes = source.serializedFile
+        var bytes = Array(source.fileContents.joined())
         for number in 0..<4 {
             source.update(key(number)) { _ in entry() }
-            bytes += source.serializedPages(after: UInt64(number))
+            bytes += source.filePages(after: UInt64(number)).joined()
         }
         // Bytes 13 and 14 hold the format version.
         for offset in bytes.indices where !(13...14).contains(offset) {
@@ -179,11 +179,18 @@ import Testing
         var full = entry()
         (full.content, full.inlineValue, full.isManual) = ([0, 255], 7, true)
         for number in 0..<100 { source.update(key(number)) { _ in full } }
-        let (bytes, target) = (source.serializedFile, table(seed: 2))
+        let (bytes, target) = (Array(source.fileContents.joined()), table(seed: 2))
         #expect(target.mergeEntries(fromFile: bytes, now: 0) && records(of: target) == records(of: source))
         #expect(
             !table().mergeEntries(fromFile: bytes.dropLast(), now: 0)
                 && !table().mergeEntries(fromFile: Array("apus entries 2\n".utf8), now: 0)
         )
+    }
+}
+
+extension SharedTable {
+    /// Merges a file's entries, and returns whether the file is intact.
+    fileprivate func mergeEntries(fromFile bytes: [UInt8], now: UInt64) -> Bool {
+        SharedTablePersister(self, file: MemoryTableFile(bytes)).restore(now: now) == nil
     }
 }

@@ -3,7 +3,11 @@ node: {name: lb, host: host-1, threads: 1, state_directory: "$work/state"}
 admin: {address: "unix:$work/admin.sock"}
 drain: {notice: 0s, deadline: 2s}
 rollout: true
-certificates: {authority: {url: "$acme", ca: "$work/authority-ca.pem"}, email: ops@shop.example, challenge: http-01}
+certificates:
+  acme_server: {url: "$acme", ca: "$work/authority-ca.pem"}
+  email: ops@shop.example
+  challenge: http-01
+  on_demand: {ask: "$ask"}
 listeners:
   plain:
     address: "127.0.0.1:0"
@@ -20,7 +24,7 @@ listeners:
       - respond: {body: ok}
   secure:
     address: "127.0.0.1:0"
-    tls: {auto: [$names]}
+    tls: {auto: [$names], on_demand: true}
     openid: {issuer: "$issuer", client_id: apus, client_secret: example, claim_headers: {x-user: sub}}
     routes: [{respond: {body: "$${header:x-user}"}}]
   writer: {address: "127.0.0.1:0", protocol: tcp, pool: writer}

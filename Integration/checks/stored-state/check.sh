@@ -10,13 +10,15 @@ PACKAGES=(datefudge jq)
 source "$(dirname "${BASH_SOURCE[0]}")/setup.sh"
 # shellcheck source-path=SCRIPTDIR source=../../support/checks.sh
 source "$SUPPORT/checks.sh"
+# shellcheck source-path=SCRIPTDIR source=../../support/revisions.sh
+source "$SUPPORT/revisions.sh"
 
 for recording in "$APUS_ROOT"/Tests/Releases/*/stored; do
     release=$(basename "$(dirname "$recording")")
     run_checks "$release" datefudge "@$(jq .time "$recording/manifest.json")" \
         python3 "$(dirname "$0")/verify.py" "$APUS" "$recording" "$WORK/$release"
 done
-recording=$APUS_ROOT/Tests/Releases/7f74093d/stored
+recording=$APUS_ROOT/Tests/Releases/$PREVIOUS_RELEASE/stored
 run_checks faults datefudge "@$(jq .time "$recording/manifest.json")" \
     python3 "$(dirname "$0")/faults.py" "$APUS" "$recording" "$WORK/faults"
 summarize

@@ -12,6 +12,7 @@ import subprocess
 import threading
 
 HOST = "issued.example"
+ON_DEMAND_HOST = "customer.example"
 # These count down, so only their presence is compared.
 COUNTDOWNS = {"expires_seconds", "next_seconds"}
 
@@ -104,6 +105,11 @@ def acme_record(state, kind, name="", node="lb"):
     return {}
 
 
+def fingerprint(node, host):
+    with connect(node, "secure", host).sock as tls:
+        return hashlib.sha256(tls.getpeercert(binary_form=True)).hexdigest()
+
+
 def observe(program, node, cookies):
     """Returns what clients and operators can see of the stored state, by the name of the check that compares it."""
 
@@ -116,15 +122,17 @@ def observe(program, node, cookies):
     def show(*arguments):
         return program.run("rollout", "show", *arguments, "--admin", f"unix:{node.admin}")[1]
 
-    with connect(node, "secure").sock as tls:
-        fingerprint = hashlib.sha256(tls.getpeercert(binary_form=True)).hexdigest()
     has_rollout = any(listener["name"] == "shared" for listener in node.tell("/v1/status")["listeners"])
+    on_demand = node.tell("/v1/certificates").get("on_demand")
+    many_headers = {f"X-{number}": "1" for number in range(30)}
     seen = {
         "list of certificates": rows("certificates", ignored=["ordered_by", "next_seconds"]),
         "host drain": node.tell("/v1/status")["host"]["drained"],
         "active backend": active_backend(node),
         "backends of remembered sticky keys": room_backends(node, "remembered"),
-        "served certificate": fingerprint,
+        "served certificate": fingerprint(node, HOST),
+        "counts of on-demand names": on_demand,
+        "served on-demand certificate": on_demand and fingerprint(node, ON_DEMAND_HOST),
         "list of additions": rows("additions"),
         "backends of the pool": sorted([row["address"], row["weight"]] for row in node.tell("/v1/pools")["pools"][0]["backends"]),
         "list of bans": sorted(rows("bans"), key=lambda ban: ban["client"]),
@@ -132,6 +140,7 @@ def observe(program, node, cookies):
         "list of rollouts": rows("rollouts"),
         "files of rollouts": [[show(number), show(number, "--file", "listeners.yaml")] for number in "12"],
         "served rollout": has_rollout and get(node, "shared", "/")[1],
+        "header limit and error page of the rollout": has_rollout and list(get(node, "shared", "/", many_headers)[:2]),
     }
     for client in ["192.0.2.1", "192.0.2.7", "192.0.2.9", "198.51.100.5", "2001:db8::1", "203.0.113.5", "203.0.113.200", "2001:db8:1::1"]:
         seen[f"status for {client}"] = get(node, "plain", "/", {"X-Forwarded-For": client})[0]

@@ -8,9 +8,22 @@ import threading
 import time
 from pathlib import Path
 
-from common import HOST, JSONHandler, acme_record, active_backend, configure, get, observe, room_backends, start_backends
+from common import (
+    HOST,
+    ON_DEMAND_HOST,
+    JSONHandler,
+    acme_record,
+    active_backend,
+    configure,
+    fingerprint,
+    get,
+    observe,
+    room_backends,
+    start_backends,
+)
 from oidc import log_in, start_provider
 from program import Node, Program, until
+from rollouts import record_rollouts
 
 PROGRAM, OUTPUT, WORK = Program(sys.argv[1]), Path(sys.argv[2]), Path(sys.argv[3])
 TEMPLATE, STATE, KEY = Path(__file__).with_name("apus.yaml"), WORK / "state", WORK / "provider.key"
@@ -30,11 +43,19 @@ class Blocklist(JSONHandler):
         self.respond(["203.0.113.0/25", "2001:db8:1::1"])
 
 
-def start_blocklist():
-    """Returns the URL of a blocklist. Its server ends with the recording, so that later nodes have only the snapshot."""
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Blocklist)
+class Permission(JSONHandler):
+    def do_GET(self):
+        if self.path.endswith(f"domain={ON_DEMAND_HOST}"):
+            self.respond({})
+        else:
+            self.send_error(404)
+
+
+def start_server(handler):
+    """Returns the URL of a server that ends with the recording, so that later nodes have only what was stored."""
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
     threading.Thread(target=server.serve_forever, daemon=True).start()
-    return f"http://127.0.0.1:{server.server_port}/list"
+    return f"http://127.0.0.1:{server.server_port}/"
 
 
 def command(node, *arguments):
@@ -62,11 +83,7 @@ def fill(node, values):
     until("the bans", lambda: node.tell("/v1/bans")["count"] == 6)
     cookies = {user: log_in(node, user) for user in ["small", "large", "logged-out"]}
     get(node, "secure", "/oauth2/sign_out", {"Cookie": cookies["logged-out"]})
-    (WORK / "site.yaml").write_text("include: listeners.yaml\n")
-    for note in ["first", "second"]:
-        listener = {"address": "127.0.0.1:0", "routes": [{"respond": {"body": note}}]}
-        (WORK / "listeners.yaml").write_text(json.dumps({"listeners": {"shared": listener}}))
-        command(node, "rollout", WORK / "site.yaml", "--watch", "0s", "--note", note)
+    until("an on-demand certificate", lambda: fingerprint(node, ON_DEMAND_HOST) and node.tell("/v1/certificates")["on_demand"]["valid"])
     for name, fault, key in [("failed.example", "/order-plz 403 100", "error"), ("pending.example", "/chalZ slow 100", "answers")]:
         (WORK / "front/trouble").write_text(fault)
         values["names"] += f", {name}"
@@ -79,8 +96,10 @@ def fill(node, values):
 
 
 def main():
-    values = {"acme": sys.argv[4], "issuer": start_provider(KEY), "names": HOST, "blocklist": start_blocklist()}
+    values = {"acme": sys.argv[4], "issuer": start_provider(KEY), "names": HOST}
+    values |= {"blocklist": start_server(Blocklist), "ask": start_server(Permission)}
     STATE.mkdir()
+    record_rollouts(PROGRAM, WORK)
     start_backends(WORK)
     node = Node(PROGRAM, configure(TEMPLATE, WORK, values), str(WORK / "admin.sock"))
     try:

@@ -85,6 +85,8 @@ def verify(node):
     check("the pending order resumes with its account", request["kid"], acme_record(RECORDING / "state", "account")["url"])
     key = openssl("req", "-inform", "DER", "-noout", "-pubkey", data=decode(request["csr"]))
     check("the pending order resumes with its key", key, openssl("pkey", "-pubout", data=ORDER["key"].encode()))
+    check("rollback to the first revision", PROGRAM.run("rollout", "back", "1", "--admin", f"unix:{node.admin}")[0], 0)
+    check("served rollout after the rollback", get(node, "shared", "/")[1], "first")
 
 
 def main():

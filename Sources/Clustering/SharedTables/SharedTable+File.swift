@@ -2,8 +2,8 @@ import Base
 
 /// A shared table's file consists of a header line and pages (batches of records), each with a four-byte length prefix.
 ///
-/// Loading merges all pages, so changes can be appended. A page ends with a checksum and an end marker, which the older
-/// release 52edda9d neither writes nor reads.
+/// Loading merges all pages, so changes can be appended. A page ends with a checksum and an end marker; pages without
+/// them are read too.
 extension SharedTable {
     private static let fileHeader = Array("apus entries 1\n".utf8)
     /// The bytes that end each page (batch of records) in the file, so that reading can resume after a corrupt page.
@@ -15,56 +15,83 @@ extension SharedTable {
 
         mutating func pack(_ packer: inout BinaryPacker) {
             packer.packList(&records)
-            // Write zeros for three unused fields that the older release 52edda9d expects after the records.
+            // The format has three unused fields after the records, and readers expect the checksum only after them.
             for var unused in [0, 0, 0] { packer.packInteger(&unused) }
         }
     }
 
-    var serializedFile: [UInt8] { Self.fileHeader + serializedPages(after: 0) }
+    /// What loading found out about a file.
+    enum FileCondition {
+        case intact
+        /// The intact pages were merged.
+        case damaged
+        /// The file is a table in a format that this release does not know.
+        case otherVersion
+    }
 
-    /// Serializes, for appending to the table's file, the entries of all keys that changed after the given sequence number.
-    func serializedPages(after sequenceNumber: UInt64) -> [UInt8] {
-        var bytes: [UInt8] = []
-        forEachBatch(after: sequenceNumber) { records in
-            let page = BinaryPacker.encode(FilePage(records: records))
-            bytes += withUnsafeBytes(of: UInt32(page.count + Self.trailerSize).bigEndian) { Array($0) }
+    /// The header and all pages of the table's file, each of which is encoded only when it is requested.
+    var fileContents: AnyIterator<[UInt8]> {
+        var header: [UInt8]? = Self.fileHeader
+        let pages: AnyIterator<[UInt8]> = filePages(after: 0)
+        return AnyIterator { header.take() ?? pages.next() }
+    }
+
+    /// The pages to append to the table's file for the keys that changed after the given sequence number.
+    func filePages(after sequenceNumber: UInt64) -> AnyIterator<[UInt8]> {
+        // A pull's cursor would not do: it skips a key that is written again while the pages are being saved.
+        let batches: AnyIterator<[SharedTableRecord]> = batches(after: sequenceNumber)
+        var rest: ArraySlice<SharedTableRecord> = []
+        return AnyIterator {
+            if rest.isEmpty { rest = batches.next()?[...] ?? [] }
+            let count: Int = self.recordCountFittingInPage(contentSizes: rest.lazy.map(\.entry.content.count))
+            guard count > 0 else { return nil }
+            let page: [UInt8] = BinaryPacker.encode(FilePage(records: Array(rest.prefix(count))))
+            rest = rest.dropFirst(count)
+            var bytes: [UInt8] = withUnsafeBytes(of: UInt32(page.count + Self.trailerSize).bigEndian) { Array($0) }
+            bytes.reserveCapacity(bytes.count + page.count + Self.trailerSize)
             bytes += page
             bytes += Self.checksum(of: page[...]) + Self.pageEndMarker
+            return bytes
         }
-        return bytes
     }
 
-    /// Whether a file is a table in a format that this release does not know.
-    static func hasOtherVersion(_ bytes: [UInt8]) -> Bool {
-        !bytes.starts(with: fileHeader) && bytes.starts(with: fileHeader.dropLast(2))
-    }
-
-    /// Merges a file's entries.
-    ///
-    /// Returns false for another format version, and for a damaged file, whose intact pages are still merged.
-    package func mergeEntries(fromFile bytes: [UInt8], now: UInt64) -> Bool {
-        if Self.hasOtherVersion(bytes) { return false }
-        var isIntact = bytes.starts(with: Self.fileHeader)
-        var rest = bytes.dropFirst(Self.fileHeader.count)
-        var mayHaveMarkers = true
-        while !rest.isEmpty {
-            var size = 4 + rest.prefix(4).reduce(0) { $0 << 8 | Int($1) }
-            if size <= rest.count, let records = Self.records(inPage: rest.prefix(size).dropFirst(4)) {
+    /// Merges a file's entries page by page.
+    func mergeEntries(from file: inout TableFileReader, now: UInt64) throws(SharedTableFileError) -> FileCondition {
+        let header: ArraySlice<UInt8> = try file.bytes(at: 0, count: Self.fileHeader.count)
+        var isIntact: Bool = header.elementsEqual(Self.fileHeader)
+        if !isIntact, header.starts(with: Self.fileHeader.dropLast(2)) { return .otherVersion }
+        var (offset, mayHaveMarkers): (Int, Bool) = (Self.fileHeader.count, true)
+        while offset < file.size {
+            var end: Int = try offset + 4 + file.bytes(at: offset, count: 4).reduce(0) { $0 << 8 | Int($1) }
+            if end <= file.size, try Self.mayBePage(offset + 4..<end, in: &file),
+                let records = try Self.records(inPage: file.bytes(at: offset + 4, count: end - offset - 4))
+            {
                 merge(records, now: now)
             } else {
-                let marker = mayHaveMarkers ? rest.firstRange(of: Self.pageEndMarker) : nil
-                (isIntact, mayHaveMarkers) = (false, marker != nil)
-                if let marker { size = marker.upperBound - rest.startIndex }
+                let markerEnd: Int? = mayHaveMarkers ? try file.end(ofFirst: Self.pageEndMarker, from: offset) : nil
+                (isIntact, mayHaveMarkers, end) = (false, markerEnd != nil, markerEnd ?? end)
             }
-            rest = rest.dropFirst(size)
+            offset = end
         }
-        return isIntact
+        return isIntact ? .intact : .damaged
+    }
+
+    /// Checks the end of a large range before it is read, because a damaged length can cover most of the file.
+    private static func mayBePage(_ range: Range<Int>, in file: inout TableFileReader) throws(SharedTableFileError)
+        -> Bool
+    {
+        guard range.count > TableFileReader.windowSize else { return true }
+        let unusedFields: [UInt8] = [0, 0, 0]
+        let count: Int = unusedFields.count + trailerSize
+        let tail: ArraySlice<UInt8> = try file.bytes(at: range.upperBound - count, count: count)
+        return tail.starts(with: unusedFields) || tail.suffix(unusedFields.count).elementsEqual(unusedFields)
+            || tail.suffix(pageEndMarker.count).elementsEqual(pageEndMarker)
     }
 
     private static func records(inPage bytes: ArraySlice<UInt8>) -> [SharedTableRecord]? {
         guard let page = BinaryPacker.decode(FilePage.self, in: Array(bytes)) else { return nil }
         let matchesChecksum = bytes.suffix(trailerSize).starts(with: checksum(of: bytes.dropLast(trailerSize)))
-        // The older release 52edda9d writes no checksum, so also accept a page whose records re-encode to exactly the same bytes.
+        // Accept a page that was stored without a checksum if its records re-encode to exactly the same bytes.
         return matchesChecksum || BinaryPacker.encode(page)[...] == bytes ? page.records : nil
     }
 

@@ -17,6 +17,19 @@ package final class SharedTable: Sendable {
         /// its storage.
         var lastContent: [UInt8] = []
 
+        /// The memory of the contents, and of each key's slot with its part of the spare capacity.
+        var memoryBytes: Int { bytes + slots.count * 256 }
+
+        /// The keys with or without an entry made by a person, those that expire soonest first.
+        func keysByEnd(manual: Bool) -> [(key: SharedTableKey, end: UInt64)] {
+            var keys: [(key: SharedTableKey, end: UInt64)] = []
+            slots.scan { key, value, _ in
+                if value.hasManualEntry == manual { keys.append((key, value.validUntil)) }
+                return true
+            }
+            return keys.sorted { $0.end < $1.end }
+        }
+
         mutating func remove(_ key: SharedTableKey) {
             guard let value = slots.remove(key) else { return }
             bytes -= value.contentSize
@@ -231,13 +244,25 @@ package final class SharedTable: Sendable {
     /// If `manualEntries` is true, only keys with an entry made by a person, such as an operator's ban, are evicted; otherwise
     /// only the rest.
     private static func evictSoonestExpiring(amongManualEntries manualEntries: Bool, in contents: inout Contents) {
-        var candidates: [(key: SharedTableKey, end: UInt64)] = []
-        contents.slots.scan { key, value, _ in
-            if value.hasManualEntry == manualEntries { candidates.append((key, value.validUntil)) }
-            return true
-        }
-        for (key, _) in candidates.sorted(by: { $0.end < $1.end }).prefix(contents.slots.count / 8 + 1) {
+        for (key, _) in contents.keysByEnd(manual: manualEntries).prefix(contents.slots.count / 8 + 1) {
             contents.remove(key)
+        }
+    }
+
+    /// The approximate memory that the entries take.
+    package var memoryBytes: Int { shards.reduce(0) { $0 + $1.contents.withLock { $0.memoryBytes } } }
+
+    /// Evicts automatic entries that end by `time`, soonest first, until the table takes at most `bytes` of memory.
+    package func evictAutomaticEntries(beyond bytes: Int, endingBy time: UInt64 = .max) {
+        guard memoryBytes > bytes else { return }
+        for shard in shards {
+            shard.contents.withLock { contents in
+                for (key, end) in contents.keysByEnd(manual: false) {
+                    guard end <= time, contents.memoryBytes > bytes / Self.shardCount else { break }
+                    contents.remove(key)
+                }
+                contents.slots.compactIfSparse()
+            }
         }
     }
 
@@ -284,7 +309,7 @@ package final class SharedTable: Sendable {
     }
 
     /// The number of records with these content sizes that fit in a page, at least one.
-    private func recordCountFittingInPage(contentSizes: some Sequence<Int>) -> Int {
+    func recordCountFittingInPage(contentSizes: some Sequence<Int>) -> Int {
         var (count, size) = (0, 0)
         for next in contentSizes {
             if size >= targetPageBytes { break }
@@ -331,15 +356,23 @@ package final class SharedTable: Sendable {
     ///
     /// The records of one key are adjacent, oldest first.
     package func forEachBatch(after sequenceNumber: UInt64 = 0, _ body: ([SharedTableRecord]) -> Void) {
-        for shard in shards where writeCount > sequenceNumber {
+        for records in batches(after: sequenceNumber) { body(records) }
+    }
+
+    /// Returns the batches of ``forEachBatch(after:_:)``, each of which is collected only when it is requested.
+    func batches(after sequenceNumber: UInt64) -> AnyIterator<[SharedTableRecord]> {
+        var unread: ArraySlice<Shard> = writeCount > sequenceNumber ? shards[...] : []
+        return AnyIterator {
             var records: [SharedTableRecord] = []
-            shard.contents.withLock { contents in
-                contents.slots.scan(after: sequenceNumber) { key, value, _ in
-                    value.appendRecords(for: key, to: &records)
-                    return true
+            while records.isEmpty, let shard = unread.popFirst() {
+                shard.contents.withLock { contents in
+                    contents.slots.scan(after: sequenceNumber) { key, value, _ in
+                        value.appendRecords(for: key, to: &records)
+                        return true
+                    }
                 }
             }
-            if !records.isEmpty { body(records) }
+            return records.isEmpty ? nil : records
         }
     }
 }

@@ -1,29 +1,8 @@
 import Synchronization
 
-/// The reason a table's file could not be read or written.
-package struct SharedTableFileError: Error, Equatable {
-    package var message: String
-
-    package init(_ message: String) { self.message = message }
-}
-
-/// The file that stores a shared table.
-///
-/// Calls may block. A write is durable when it returns.
-package protocol SharedTableFile: Sendable {
-    /// Returns the contents, or nil if the file does not exist.
-    func read() throws(SharedTableFileError) -> [UInt8]?
-    /// Replaces the contents atomically.
-    func replace(with bytes: [UInt8]) throws(SharedTableFileError)
-    /// Appends to the file, and fails unless the file has the expected size.
-    func append(_ bytes: [UInt8], expectedSize: Int) throws(SharedTableFileError)
-    /// Preserves a corrupt table file under another name for inspection.
-    func quarantineCorruptFile(keepingOriginal: Bool)
-}
-
 /// Persists a shared table by appending changes to its file, and rewriting the file when it has grown.
 ///
-/// Only one thread at a time may call ``restore(now:)`` or ``save(compacting:)``.
+/// Only one thread at a time may call ``restore(now:)`` or ``save(compacting:now:)``.
 package final class SharedTablePersister: Sendable {
     /// The minimum and maximum number of appended bytes that trigger compaction of the table's file.
     ///
@@ -40,6 +19,8 @@ package final class SharedTablePersister: Sendable {
         var sizeAfterRewrite = 0
         var needsRepair = false
         var writeProtection: SharedTableFileError?
+        var appendBackoff: TableWriteBackoff = TableWriteBackoff()
+        var rewriteBackoff: TableWriteBackoff = TableWriteBackoff()
     }
 
     package let table: SharedTable
@@ -58,12 +39,14 @@ package final class SharedTablePersister: Sendable {
     /// Loads the intact entries of the file into the empty table, and returns what is wrong with the file, if anything.
     package func restore(now: UInt64) -> SharedTableFileError? {
         do throws(SharedTableFileError) {
-            guard let bytes = try file.read() else { return nil }
-            if table.isDurable, SharedTable.hasOtherVersion(bytes) {
+            guard let size = try file.size() else { return nil }
+            var reader: TableFileReader = TableFileReader(size: size, read: file.read)
+            let condition: SharedTable.FileCondition = try table.mergeEntries(from: &reader, now: now)
+            if table.isDurable, condition == .otherVersion {
                 throw SharedTableFileError("has the format of a later release")
             }
-            if table.mergeEntries(fromFile: bytes, now: now) {
-                state.withLock { $0 = State(writeCountAtLastSave: table.writeCount, size: bytes.count) }
+            if condition == .intact {
+                state.withLock { $0 = State(writeCountAtLastSave: table.writeCount, size: size) }
                 return nil
             }
             // Keep the corrupt file in place too, so that its intact entries survive a crash or a full disk until it is
@@ -83,8 +66,8 @@ package final class SharedTablePersister: Sendable {
 
     /// Writes all unsaved changes, and returns the error if they remain unsaved.
     ///
-    /// `compacting` also removes superseded and deleted entries from the file.
-    package func save(compacting: Bool = false) -> SharedTableFileError? {
+    /// `compacting` also removes superseded and deleted entries from the file. `now` is a monotonic time.
+    package func save(compacting: Bool = false, now: Duration) -> SharedTableFileError? {
         let count = table.writeCount
         var next = state.withLock { $0 }
         guard count != next.writeCountAtLastSave || next.needsRepair || compacting else { return nil }
@@ -96,10 +79,20 @@ package final class SharedTablePersister: Sendable {
         if table.isDurable { next.sizeAfterRewrite = table.byteCount }
         next.failure = nil
         if let size = next.size, count != next.writeCountAtLastSave {
-            let pages = table.serializedPages(after: next.writeCountAtLastSave)
-            if (try? file.append(pages, expectedSize: size)) != nil {
-                (next.writeCountAtLastSave, next.size) = (count, size + pages.count)
+            let pages: AnyIterator<[UInt8]> = table.filePages(after: next.writeCountAtLastSave)
+            do throws(SharedTableFileError) {
+                let added: Int = try next.appendBackoff.attempt(pages, to: file, now: now) {
+                    pages throws(SharedTableFileError) in try file.append(pages, expectedSize: size)
+                }
+                (next.writeCountAtLastSave, next.size) = (count, size + added)
                 state.withLock { [next] in $0 = next }
+            } catch {
+                // A rewrite would need even more space. After other errors, it may still succeed.
+                if error.isDiskFull {
+                    next.failure = (count, error)
+                    state.withLock { [next] in $0 = next }
+                    return error
+                }
             }
         }
         let allowance = min(
@@ -108,9 +101,10 @@ package final class SharedTablePersister: Sendable {
         )
         if compacting || count != next.writeCountAtLastSave || next.size ?? .max > next.sizeAfterRewrite + allowance {
             do throws(SharedTableFileError) {
-                let bytes = table.serializedFile
-                try file.replace(with: bytes)
-                next = State(writeCountAtLastSave: count, size: bytes.count, sizeAfterRewrite: bytes.count)
+                let size: Int = try next.rewriteBackoff.attempt(table.fileContents, to: file, now: now) {
+                    pages throws(SharedTableFileError) in try file.replace(with: pages)
+                }
+                next = State(writeCountAtLastSave: count, size: size, sizeAfterRewrite: size)
             } catch {
                 if count != next.writeCountAtLastSave { next.failure = (count, error) }
             }

@@ -13,8 +13,6 @@ package enum ReplicationRequestKind: String, Sendable {
 /// Whether a member has written pushed records to disk.
 package struct ReplicaDiskWriteStatus: BinaryPackable, Sendable, Equatable {
     /// The responding member's clock in Unix milliseconds.
-    ///
-    /// It is 0 for the older release 52edda9d, which saves records within seconds but never confirms that it has.
     package var wallMilliseconds: UInt64 = 0
     package var isWritePending = false
     package var error: String?
@@ -23,8 +21,7 @@ package struct ReplicaDiskWriteStatus: BinaryPackable, Sendable, Equatable {
 
     /// Why the member has not confirmed writing the pushed records to disk, or nil if it has.
     package var unsavedReason: String? {
-        if wallMilliseconds == 0 { return "runs an earlier release, which does not confirm writes" }
-        return isWritePending ? "no confirmation arrived in time; the disk or the network may be slow" : error
+        isWritePending ? "no confirmation arrived in time; the disk or the network may be slow" : error
     }
 
     package mutating func pack(_ packer: inout BinaryPacker) {
@@ -57,7 +54,7 @@ package struct SharedTablePage: BinaryPackable, Sendable, Equatable {
     package var hasMore = false
     /// In a push, whether the receiver should save the records at once.
     var requestsImmediateDiskWrite = false
-    /// In a response to a pull, the sender's wall-clock time; 0 if it runs release 52edda9d, which sends none.
+    /// In a response to a pull, the sender's wall-clock time.
     var wallMilliseconds: UInt64 = 0
     /// In a response to a pull, whether the sender has not yet finished its own initial sync of the table.
     var isSenderInInitialSync = false

@@ -18,7 +18,7 @@ package protocol TableReplicaEnvironment: Sendable {
         to members: [String]
     )
         async -> [String: Response]
-    /// Schedules ``SharedTablePersister/save(compacting:)`` without waiting for it.
+    /// Schedules ``SharedTablePersister/save(compacting:now:)`` without waiting for it.
     func requestSave()
     func sleep(for duration: Duration) async throws
 }
@@ -163,20 +163,17 @@ package final class TableReplica: Sendable {
         return true
     }
 
-    /// Lets starting members of older releases take this replica for the cluster's.
+    /// Tells the members that pull from this replica that its initial sync has ended.
     package func finishStartup() { state.withLock { $0.isStarting = false } }
 
     /// Pulls table changes from the next responding member in name order, so that every entry eventually reaches all members.
     ///
-    /// The following member is queried too if that one may lack entries: a clock that is ahead expires them early, and
-    /// the older release 52edda9d stores only one per key.
+    /// The following member is queried too if that one may lack entries: a clock that is ahead expires them early.
     package func pullChangesFromNextPeer() async {
         let ring = peersInRingOrder
         state.withLock { state in state.cursors = state.cursors.filter { ring.contains($0.key) } }
         for member in ring.prefix(Self.maxPullsPerRound) {
-            if let page = await pullChanges(fromMember: member), page.wallMilliseconds != 0, !isSenderClockAhead(page) {
-                return
-            }
+            if let page = await pullChanges(fromMember: member), !isSenderClockAhead(page) { return }
         }
     }
 

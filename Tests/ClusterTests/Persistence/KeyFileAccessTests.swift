@@ -9,7 +9,7 @@ import Testing
 struct KeyFileAccessTests {
     private func readOrCreate(_ path: String) throws -> KeyRing {
         var generator = SystemRandomNumberGenerator()
-        return try ClusterKeyFile.readOrCreate(at: path, using: &generator)
+        return try ClusterKeyFile.readOrCreate(at: path, key: ClusterKey.generateBase64(using: &generator))
     }
 
     @Test func a_missing_file_is_not_blamed_on_permissions() throws {

@@ -58,7 +58,7 @@ final class StateDirectoryTests {
         }
     }
 
-    /// Writes a record as release 0.5.0 does for a standalone node.
+    /// Writes the record of a standalone node without the lines `current` and `written`.
     private func writeOldRecord(of name: String, adoptedAt time: UInt64) throws {
         let framing = LineFraming(header: "apus node 1") {
             String(HashMixer.hash(String(decoding: $0, as: UTF8.self)), radix: 16)
@@ -175,7 +175,7 @@ final class StateDirectoryTests {
         #expect(self.text("bans-c.bin") == "current")
     }
 
-    @Test("a name that ran 0.5.0 after a downgrade is the last one", arguments: [true, false])
+    @Test("a name whose record has no times is ordered by its files", arguments: [true, false])
     func downgrade(isRestored: Bool) throws {
         try self.open("a", cluster: nil)
         try self.write("bans-a.bin", "lifted")
@@ -203,7 +203,7 @@ final class StateDirectoryTests {
         try self.write("bans-a.bin", "old")
         mkdir(self.directory.path + "/bans-new.bin.link", 0o700)
         try self.open("new")
-        try SharedTableStateFile(path: self.directory.path + "/bans-new.bin").append([0x21], expectedSize: 3)
+        try SharedTableStateFile(path: self.directory.path + "/bans-new.bin").append([[0x21]], expectedSize: 3)
         #expect(self.text("bans-a.bin") == "old" && self.text("bans-new.bin") == "old!")
     }
 
@@ -213,7 +213,7 @@ final class StateDirectoryTests {
         try self.open("new")
         let file = SharedTableStateFile(path: self.directory.path + "/bans-new.bin")
         #expect(self.warnings.now.isEmpty && self.text("bans-new.bin") == "old")
-        #expect(throws: (any Error).self) { try file.append([1], expectedSize: 3) }
+        #expect(throws: (any Error).self) { try file.append([[1]], expectedSize: 3) }
     }
 
     @Test("the files of another cluster are not adopted")

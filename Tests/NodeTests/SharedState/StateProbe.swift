@@ -263,7 +263,7 @@ final class StateProbe: Sendable {
             let table = DomainTable(shared: .durable(seed: 1))
             table.write(certificate, at: self.startedAt + round)
             try SharedTableStateFile(path: kind.path(node: name, in: directory)).replace(
-                with: table.shared.serializedFile
+                with: table.shared.fileContents
             )
         }
         let issuer = try await fleet.start(name, seeds: [host.address], directory: directory)

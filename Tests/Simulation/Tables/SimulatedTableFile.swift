@@ -10,13 +10,19 @@ final class SimulatedTableFile: SharedTableFile, @unchecked Sendable {
     var powerFailure: (writes: Int, percent: Int)?
     var hasLostPower = false
 
-    func read() -> [UInt8]? { bytes }
+    var freeBytes: Int { isFull ? 0 : 1 << 30 }
 
-    func replace(with bytes: [UInt8]) throws(SharedTableFileError) {
+    func size() -> Int? { bytes?.count }
+
+    func read(_ range: Range<Int>) -> [UInt8] { Array(bytes?[range] ?? []) }
+
+    func replace(with pages: some Sequence<[UInt8]>) throws(SharedTableFileError) {
+        let bytes = Array(pages.joined())
         try write { percent in if percent > 50 { self.bytes = bytes } }
     }
 
-    func append(_ bytes: [UInt8], expectedSize: Int) throws(SharedTableFileError) {
+    func append(_ pages: some Sequence<[UInt8]>, expectedSize: Int) throws(SharedTableFileError) {
+        let bytes = Array(pages.joined())
         guard self.bytes?.count == expectedSize else { throw SharedTableFileError("unexpected size") }
         try write { percent in self.bytes? += bytes.prefix(bytes.count * percent / 100) }
     }
@@ -24,7 +30,7 @@ final class SimulatedTableFile: SharedTableFile, @unchecked Sendable {
     func quarantineCorruptFile(keepingOriginal: Bool) { if !keepingOriginal { bytes = nil } }
 
     private func write(_ store: (_ percent: Int) -> Void) throws(SharedTableFileError) {
-        guard !isFull, !hasLostPower else { throw SharedTableFileError("disk failure") }
+        guard !isFull, !hasLostPower else { throw SharedTableFileError("disk failure", isDiskFull: isFull) }
         powerFailure?.writes -= 1
         guard let failure = powerFailure, failure.writes == 0 else { return store(100) }
         store(failure.percent)

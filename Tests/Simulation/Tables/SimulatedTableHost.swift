@@ -63,7 +63,7 @@ final class SimulatedTableHost: @unchecked Sendable {
 
     func save(compacting: Bool = false) {
         process?.isSaveRequested = false
-        _ = process?.replica.persister.save(compacting: compacting)
+        _ = process?.replica.persister.save(compacting: compacting, now: .zero)
         if file.hasLostPower { process = nil }
     }
 

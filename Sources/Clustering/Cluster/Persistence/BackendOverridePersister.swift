@@ -44,6 +44,7 @@ final class BackendOverridePersister: @unchecked Sendable {
     private var fileStates: [FileState]
     /// See ``ClusterSettings/adoptedFiles``.
     private let adoptedFiles: [String]
+    private let problems: StateFileProblems
     /// The delay before retrying a failed write.
     private let retryDelay: TimeAmount
     private let diskIOTimeout: TimeAmount
@@ -62,6 +63,7 @@ final class BackendOverridePersister: @unchecked Sendable {
         in directory: String?,
         nodeName: String,
         adoptedFiles: [String] = [],
+        problems: StateFileProblems = StateFileProblems(),
         eventLoop: any EventLoop,
         retryDelay: TimeAmount = .seconds(10),
         timeout: TimeAmount = BackendOverridePersister.defaultDiskIOTimeout
@@ -73,6 +75,7 @@ final class BackendOverridePersister: @unchecked Sendable {
                 }
             } ?? []
         self.adoptedFiles = adoptedFiles
+        self.problems = problems
         self.eventLoop = eventLoop
         self.retryDelay = retryDelay
         self.diskIOTimeout = timeout
@@ -184,6 +187,7 @@ final class BackendOverridePersister: @unchecked Sendable {
                 case .failure(let error):
                     self.fileStates[index].writeError = "\(self.fileStates[index].file.path): \(error)"
                 }
+                self.problems.record(self.fileStates[index].writeError, for: self.fileStates[index].file.path)
                 if let draft, self.fileStates[index].writeError == nil {
                     self.fileStates[index].savedOverrides = draft.overrides
                 }

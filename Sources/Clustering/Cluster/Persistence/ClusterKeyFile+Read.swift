@@ -14,17 +14,13 @@ extension ClusterKeyFile {
         return try self.parse(bytes, fileName: path)
     }
 
-    /// Reads a key file, first creating it with a new key if it is missing.
+    /// Reads a key file, first creating it with `key`, which is in base64, if it is missing.
     ///
-    /// This call blocks. If several processes race, all use the first one's file. `generator` must be cryptographically
-    /// secure.
-    package static func readOrCreate(
-        at path: String,
-        using generator: inout some RandomNumberGenerator
-    ) throws(KeyFileError) -> KeyRing {
+    /// This call blocks. If several processes race, all use the first one's file.
+    package static func readOrCreate(at path: String, key: String) throws(KeyFileError) -> KeyRing {
         if access(path, F_OK) != 0, errno == ENOENT {
             do throws(FileOperations.Failure) {
-                let text = "# Signs sticky cookies.\n\(ClusterKey.generateBase64(using: &generator))\n"
+                let text = "# Signs sticky cookies.\n\(key)\n"
                 try FileOperations.createIfMissing(path, with: Array(text.utf8))
             } catch {
                 throw KeyFileError(file: path, issues: [.init(line: nil, problem: .notCreated(error))])

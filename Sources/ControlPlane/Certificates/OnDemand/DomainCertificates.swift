@@ -26,16 +26,30 @@ package final class DomainCertificate: Sendable {
 
 /// The on-demand certificates of a node, shared by the listeners of all event loops.
 package final class DomainCertificates: Sendable {
-    private static let cacheCapacity: Int = 4_096
+    private static let maxParsedCount: Int = 4_096
+    /// The approximate memory of a parsed certificate with its chain and key.
+    private static let bytesPerParsed: Int = 16 << 10
+    /// The approximate memory of a name's table entries and schedule.
+    private static let bytesPerName: Int = 4 << 10
 
     let table: DomainTable = DomainTable(shared: .durable(seed: .random(in: 1 ... .max)))
     package let handshakes: HeldHandshakes = HeldHandshakes()
     /// The seconds by which the CA's clock is ahead of the local one.
     let clockOffset: NIOLockedValueBox<Int> = NIOLockedValueBox(0)
     private let cache: NIOLockedValueBox<GenerationalCache<String, DomainCertificate>> =
-        NIOLockedValueBox(GenerationalCache(capacity: DomainCertificates.cacheCapacity))
+        NIOLockedValueBox(GenerationalCache(capacity: DomainCertificates.maxParsedCount))
+    /// The number of names that fit the node's memory.
+    let nameCapacity: NIOLockedValueBox<Int> = NIOLockedValueBox(.max)
 
     package var sharedTable: SharedTable { self.table.shared }
+
+    fileprivate var parsedCapacity: Int { self.cache.withLockedValue { $0.capacity } }
+
+    /// Sets the bytes of the stored names at which no new one is accepted, and those of the parsed certificates.
+    package func setMemoryLimits(stored: Int, parsed: Int) {
+        self.nameCapacity.withLockedValue { $0 = stored / Self.bytesPerName }
+        self.cache.withLockedValue { $0.capacity = min(Self.maxParsedCount, parsed / Self.bytesPerParsed) }
+    }
 
     /// Returns the entry of the certificate to serve, and whether it seems to have expired.
     ///
@@ -91,6 +105,9 @@ package final class DomainLookup: Sendable {
         self.store = store
         self.configured = ServerNameIndex(identities.filter { !$0.isPlaceholder }.map(\.coveredNames))
     }
+
+    /// The number of parsed certificates that the node keeps.
+    package var parsedCapacity: Int { self.store.parsedCapacity }
 
     /// The name is not validated, since the table has only valid ones.
     private func unconfiguredName(_ serverName: String) -> String? {

@@ -196,6 +196,10 @@ package actor DomainManager {
             // A member that has just appeared may not have applied its configuration yet.
             self.idleMembersDueAt = min(self.idleMembersDueAt, moment.monotonic + .seconds(2))
         }
+        self.machine.limits.names = min(
+            DomainStateMachine.Limits().names,
+            self.store.nameCapacity.withLockedValue { $0 }
+        )
         effects += self.machine.step(moment, event)
         self.store.clockOffset.withLockedValue { $0 = self.machine.time - moment.wallClockSeconds }
         self.isAccepting.store(self.machine.orderError == nil, ordering: .relaxed)

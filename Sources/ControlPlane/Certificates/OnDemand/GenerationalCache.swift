@@ -1,10 +1,11 @@
 /// A bounded cache that drops the values that were not used for a whole generation.
 package struct GenerationalCache<Key: Hashable, Value> {
-    private let generationSize: Int
+    /// A lower capacity applies from the next insertion.
+    package var capacity: Int
     private var current: [Key: Value] = [:]
     private var previous: [Key: Value] = [:]
 
-    package init(capacity: Int) { generationSize = capacity / 2 }
+    package init(capacity: Int) { self.capacity = capacity }
 
     package mutating func value(for key: Key) -> Value? {
         if let value = current[key] { return value }
@@ -14,7 +15,7 @@ package struct GenerationalCache<Key: Hashable, Value> {
     }
 
     package mutating func insert(_ value: Value, for key: Key) {
-        if current.count >= generationSize { startGeneration() }
+        if current.count >= capacity / 2 { startGeneration() }
         current[key] = value
     }
 

@@ -13,7 +13,6 @@ struct DomainService: Service {
     struct Summary: Sendable {
         /// The number of names in each state, or nil if `on_demand` is not configured.
         var counts: [String: Int]?
-        var fileProblem: String?
 
         var overdueProblem: String? {
             guard let count = self.counts?[DomainPhase.overdue.rawValue], count > 0 else { return nil }
@@ -33,9 +32,7 @@ struct DomainService: Service {
         let replica: TableReplica
 
         var localName: String { self.rpc.localNodeName }
-        var members: [String] {
-            self.rpc.hasClusterKey ? self.rpc.members(supporting: SharedStateKind.domains.minVersion) : []
-        }
+        var members: [String] { self.rpc.membersWithEncryptedRPC }
 
         func send(_ request: DomainOrderRequest, to members: [String]) async -> [String: Bool] {
             await self.rpc.call(DomainService.topic, request, on: members, expecting: OrderResponse.self).mapValues(
@@ -74,11 +71,6 @@ struct DomainService: Service {
         context.rpc.registerHandler(for: Self.topic) { (request: DomainOrderRequest) in
             OrderResponse(isAccepted: manager.respond(to: request))
         }
-    }
-
-    func restore() async {
-        await self.replicator.restore()
-        self.readiness.onDemand.withLockedValue { $0.fileProblem = self.replicator.fileProblem }
     }
 
     func run() async throws {

@@ -19,12 +19,11 @@ final class SharedTableReplicator: Sendable {
     private struct Environment: TableReplicaEnvironment {
         let tableName: String
         let rpc: MemberRPC
-        let minVersion: UInt8
         let saveRequests = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
         let start = ContinuousClock.now
 
         var localName: String { self.rpc.localNodeName }
-        var peerNames: [String] { self.rpc.hasClusterKey ? self.rpc.members(supporting: self.minVersion) : [] }
+        var peerNames: [String] { self.rpc.membersWithEncryptedRPC }
         var now: UInt64 { WallClock.unixMilliseconds }
         var uptime: Duration { .now - self.start }
 
@@ -55,12 +54,13 @@ final class SharedTableReplicator: Sendable {
     private let environment: Environment
     private let path: String
     private let logger: Logger
+    private let problems: StateFileProblems
     private let state = NIOLockedValueBox(State())
 
     /// Creates a replicator, whose RPC topics begin like the name of its file.
     init(_ table: SharedTable, kind: SharedStateKind, _ context: Node.ClusterContext) {
-        self.environment = Environment(tableName: kind.prefixes[0], rpc: context.rpc, minVersion: kind.minVersion)
-        self.logger = context.logger
+        self.environment = Environment(tableName: kind.prefixes[0], rpc: context.rpc)
+        (self.logger, self.problems) = (context.logger, context.directory.problems)
         self.path = kind.path(node: context.name, in: context.configuration.node.stateDirectory)
         let store = SharedTablePersister(table, file: SharedTableStateFile(path: self.path))
         self.replica = TableReplica(store, environment: self.environment)
@@ -79,7 +79,10 @@ final class SharedTableReplicator: Sendable {
             self.replica.persister.restore(now: WallClock.unixMilliseconds)
         }
         guard let error else { return }
-        if let problem = self.fileProblem { return self.logger.error("\(problem)") }
+        if let problem = self.writeProtection {
+            self.problems.record(problem, for: self.path)
+            return self.logger.error("cannot save \(problem)")
+        }
         self.logger.warning(
             "damaged state file moved aside",
             metadata: ["file": "\(self.path)", "reason": "\(error.message)"]
@@ -88,9 +91,9 @@ final class SharedTableReplicator: Sendable {
     }
 
     /// Describes a file that the node could not load and therefore does not replace.
-    var fileProblem: String? {
+    private var writeProtection: String? {
         self.replica.persister.writeProtection.map {
-            "cannot use \(self.path), which \($0.message); fix or remove the file, and restart the node"
+            "\(self.path): the file \($0.message); fix or remove it, and restart the node"
         }
     }
 
@@ -156,7 +159,14 @@ final class SharedTableReplicator: Sendable {
 
     private func save() async {
         let compacts = self.state.withLockedValue { exchange(&$0.isCompactionDue, with: false) }
-        let error = try? await BlockingQueue.stateDirectory.run { self.replica.persister.save(compacting: compacts) }
+        let error: SharedTableFileError? = try? await BlockingQueue.stateDirectory.run {
+            let error: SharedTableFileError? = self.replica.persister.save(
+                compacting: compacts,
+                now: self.environment.uptime
+            )
+            self.problems.record(self.writeProtection ?? error?.message, for: self.path)
+            return error
+        }
         let hadFailed = self.state.withLockedValue { exchange(&$0.lastWriteFailed, with: error != nil) }
         guard let error, !hadFailed else { return }
         self.logger.warning(

@@ -3,7 +3,7 @@ import Glibc
 
 /// Copies directories whose files are only ever replaced, never modified, so that the copies can be hard links.
 enum DirectoryCopy {
-    private static let maxFileSize: Int = 512 << 20
+    private static let chunkSize: Int = 256 << 10
 
     /// Creates `target` with the regular files of `source`, completely or not at all; blocks.
     ///
@@ -34,12 +34,19 @@ enum DirectoryCopy {
 
     /// Copies a file's contents atomically, and returns an error message on failure; blocks.
     static func copyFile(_ source: String, to target: String) -> String? {
-        switch StateFile(path: source, maxSize: self.maxFileSize, ifUnreadable: .protect).load(isReadOnly: true, { $0 })
-        {
-        case .loaded(let bytes):
-            StateFile(path: target, maxSize: self.maxFileSize, ifUnreadable: .protect).replace(with: bytes)
-        case .missing, .invalid: nil
-        case .unreadable(let reason): "\(source): \(reason)"
+        do throws(FileOperations.Failure) {
+            try FileOperations.replaceAtomically(target, isPrivate: true) { descriptor throws(FileOperations.Failure) in
+                for offset in stride(from: 0, to: Int.max, by: self.chunkSize) {
+                    let chunk: [UInt8] = try FileOperations.read(offset..<offset + self.chunkSize, of: source)
+                    try FileOperations.write(chunk, to: descriptor)
+                    if chunk.count < self.chunkSize { break }
+                }
+            }
+            return nil
+        } catch {
+            // The source's node may be running, and may have deleted the file.
+            return self.modificationTime(ofFile: source) == nil
+                ? nil : "\(target): \(error.message) (copying \(source))"
         }
     }
 

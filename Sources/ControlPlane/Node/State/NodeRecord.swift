@@ -16,12 +16,12 @@ struct NodeRecord: Sendable {
     var adoptedAt: Duration?
     /// A time since 1970 up to which the node's files include the other names' state.
     ///
-    /// It orders the names whatever their files' times. Nil in a record of release 0.5.0, and while an adoption is
+    /// It orders the names whatever their files' times. Nil in a record without a `current` line, as while an adoption is
     /// incomplete.
     var currentAt: Duration?
     /// Whether the record's file still has the modification time that it was given, which a restore may not keep.
     ///
-    /// Nil in a record of release 0.5.0.
+    /// Nil in a record without a `written` line.
     private(set) var hasOriginalTime: Bool?
 
     init(clusterName: String? = nil) { self.clusterName = clusterName }
@@ -37,7 +37,7 @@ struct NodeRecord: Sendable {
             && (self.keyIDs == other.keyIDs || self.keyIDs.contains(where: other.keyIDs.contains))
     }
 
-    /// Returns a node's record, or nil if it is damaged or the node ran a release that writes none; blocks.
+    /// Returns a node's record, or nil if it is damaged or missing; blocks.
     static func read(node: String, in directory: String) -> NodeRecord? {
         let file: StateFile = self.file(node: node, in: directory)
         let outcome: StateFile.Outcome<NodeRecord> = file.load(isReadOnly: true) {
@@ -60,19 +60,16 @@ struct NodeRecord: Sendable {
         return record
     }
 
-    /// Saves the record unless it is saved already; blocks.
-    ///
-    /// A failure is not reported, because the node's other writes to the directory report theirs.
-    func write(node: String, in directory: String) {
-        guard self.lines != Self.read(node: node, in: directory)?.lines else { return }
+    /// Saves the record unless it is saved already, and returns an error message on failure; blocks.
+    func write(node: String, in directory: String) -> String? {
+        guard self.lines != Self.read(node: node, in: directory)?.lines else { return nil }
         let file: StateFile = Self.file(node: node, in: directory)
         // Archives and some file systems keep only whole seconds.
         let now: timespec = timespec(tv_sec: Int(WallClock.unixMilliseconds / 1_000), tv_nsec: 0)
         let lines: [String] = self.lines + ["written \(now.tv_sec * 1_000)"]
-        guard file.replace(with: Self.framing.encode(lines.map { Array($0.utf8) }), isPrivate: false) == nil else {
-            return
-        }
-        utimensat(AT_FDCWD, file.path, [now, now], 0)
+        let error: String? = file.replace(with: Self.framing.encode(lines.map { Array($0.utf8) }), isPrivate: false)
+        if error == nil { utimensat(AT_FDCWD, file.path, [now, now], 0) }
+        return error
     }
 
     private var lines: [String] {
@@ -86,7 +83,7 @@ struct NodeRecord: Sendable {
         return lines.compactMap(\.self)
     }
 
-    private static func file(node: String, in directory: String) -> StateFile {
+    static func file(node: String, in directory: String) -> StateFile {
         let path: String = StateFile.path("node", node: node, suffix: ".txt", in: directory)
         return StateFile(path: path, maxSize: 4_096, ifUnreadable: .protect)
     }

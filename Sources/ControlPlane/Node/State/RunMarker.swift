@@ -17,7 +17,7 @@ final class RunMarker: Sendable {
 
     /// Creates a marker without a file.
     ///
-    /// A file from another boot, version or directory is no sign of a crash: the host lost power, an older release may have
+    /// A file from another boot, version or directory is no sign of a crash: the host lost power, another version may have
     /// run since, or the file was copied from a running node.
     init(
         node: String,

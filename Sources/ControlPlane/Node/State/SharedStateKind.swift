@@ -21,8 +21,8 @@ enum SharedStateKind: String, CaseIterable, Sendable {
 
     /// How a starting node gets the state from members.
     enum Transfer: Sendable {
-        /// In the startup sync, from a member with at least this protocol version; a secret needs a cluster key.
-        case sync(minVersion: UInt8, isSecret: Bool)
+        /// In the startup sync; a secret needs a cluster key.
+        case sync(isSecret: Bool)
         /// After the startup sync, because the configuration names what to load.
         case onDemand
     }
@@ -41,41 +41,20 @@ enum SharedStateKind: String, CaseIterable, Sendable {
     }
 
     var declaration: (transfer: Transfer, storage: Storage) {
-        let secret: Transfer = .sync(minVersion: GossipProtocolVersion.firstWithQueryTopics, isSecret: true)
+        let secret: Transfer = .sync(isSecret: true)
         return switch self {
-        case .overrides:
-            (
-                .sync(minVersion: GossipProtocolVersion.first, isSecret: false),
-                .merged(prefixes: BackendOverride.Kind.allCases.map(\.rawValue))
-            )
-        case .certificates:
-            (
-                .sync(minVersion: GossipProtocolVersion.firstWithCertificates, isSecret: true),
-                .merged(prefixes: [CertificateManager.stateFilePrefix])
-            )
-        case .domains:
-            (
-                .sync(minVersion: GossipProtocolVersion.firstWithOnDemandCertificates, isSecret: true),
-                .table(prefix: "domains")
-            )
+        case .overrides: (.sync(isSecret: false), .merged(prefixes: BackendOverride.Kind.allCases.map(\.rawValue)))
+        case .certificates: (secret, .merged(prefixes: [CertificateManager.stateFilePrefix]))
+        case .domains: (secret, .table(prefix: "domains"))
         case .bans: (secret, .table(prefix: "bans"))
         case .bannedNetworks: (secret, .table(prefix: "banned-networks"))
         case .sessions: (secret, .table(prefix: "sessions"))
-        case .stickyKeys:
-            (.sync(minVersion: GossipProtocolVersion.firstWithStickyTables, isSecret: true), .table(prefix: "sticky"))
+        case .stickyKeys: (secret, .table(prefix: "sticky"))
         case .activeBackends: (secret, .table(prefix: "active"))
-        case .rateLimits: (.sync(minVersion: GossipProtocolVersion.firstWithStartupSync, isSecret: false), .none)
+        case .rateLimits: (.sync(isSecret: false), .none)
         case .rollouts: (secret, .directory(prefix: "rollouts", indexes: RolloutStore.checkpointFileNames))
         case .blocklists: (.onDemand, .snapshots(prefix: "blocklist"))
         }
-    }
-
-    /// The lowest protocol version of a member that has this kind of state.
-    var minVersion: UInt8 {
-        guard case .sync(let version, _) = self.declaration.transfer else {
-            return GossipProtocolVersion.firstWithQueryTopics
-        }
-        return version
     }
 
     /// The beginnings of the names of this kind's files.

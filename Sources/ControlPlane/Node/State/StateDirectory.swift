@@ -1,8 +1,10 @@
 package import ApusConfiguration
 import Base
 import Cluster
+import Glibc
 import Gossip
 package import Logging
+import Synchronization
 
 /// A node's state directory, in which a node with a new name has adopted the files of earlier names.
 ///
@@ -12,12 +14,15 @@ package final class StateDirectory: Sendable {
     /// The most files with one prefix that a node merges.
     private static let maxMergedFiles: Int = 100
 
+    let problems: StateFileProblems = StateFileProblems()
     private let path: String
     private let nodeName: String
     private let clusterName: String?
     private let lock: StateDirectoryLock
     /// The other names' files that this node merges, newest first.
     private let merged: [StoredState]
+    /// The node's record, while it cannot be saved.
+    private let unsavedRecord: Mutex<NodeRecord?> = Mutex(nil)
 
     /// Locks the directory and adopts files; blocks, and must precede every other access to the node's files.
     package init(_ configuration: Configuration, instance: Int?, logger: Logger) {
@@ -58,7 +63,7 @@ package final class StateDirectory: Sendable {
             if !isShared { (own.adoptedAt, own.currentAt) = (now, now) }
             if !isComplete { own.currentAt = nil }
         }
-        own.write(node: name, in: path)
+        self.saveRecord { $0 = own }
     }
 
     /// The names of the other nodes' files that this node merges with its own state of this kind.
@@ -66,11 +71,21 @@ package final class StateDirectory: Sendable {
 
     /// Records rotated cluster keys in the background, so that the next name still recognizes this node's files.
     func recordKeys(_ ring: KeyRing) {
-        BlockingQueue.stateDirectory.submit {
-            var record: NodeRecord =
-                NodeRecord.read(node: self.nodeName, in: self.path) ?? NodeRecord(clusterName: self.clusterName)
-            record.keyIDs = ring.keyIDs
-            record.write(node: self.nodeName, in: self.path)
+        BlockingQueue.stateDirectory.submit { self.saveRecord { $0.keyIDs = ring.keyIDs } }
+    }
+
+    /// Changes and saves the node's record; blocks.
+    private func saveRecord(_ change: (inout NodeRecord) -> Void) {
+        self.unsavedRecord.withLock { unsaved in
+            let saved: NodeRecord? = NodeRecord.read(node: self.nodeName, in: self.path)
+            var record: NodeRecord = unsaved ?? saved ?? NodeRecord(clusterName: self.clusterName)
+            change(&record)
+            let error: String? = record.write(node: self.nodeName, in: self.path)
+            unsaved = error == nil ? nil : record
+            // A node may run without a writable directory, as long as it has no state to save.
+            let isNeeded: Bool = saved != nil || access(self.path, W_OK) == 0
+            let file: StateFile = NodeRecord.file(node: self.nodeName, in: self.path)
+            self.problems.record(isNeeded ? error : nil, for: file.path) { [weak self] in self?.saveRecord { _ in } }
         }
     }
 
@@ -84,6 +99,8 @@ package final class StateDirectory: Sendable {
                 copied.append(file.fileName)
                 continue
             }
+            let problem: String = "\(error); restart the node to adopt \(file.fileName)"
+            self.problems.record(problem, for: "\(self.path)/\(file.fileName)")
             logger.error(
                 "cannot adopt the state of an earlier node name",
                 metadata: [

@@ -1,11 +1,13 @@
 import Glibc
 
-/// Blocking whole-file operations.
+/// Blocking file operations.
 package enum FileOperations {
     /// A system call that failed.
     package struct Failure: Error, Equatable {
         package var systemCall: String
         package var errno: CInt
+
+        package init(systemCall: String, errno: CInt) { (self.systemCall, self.errno) = (systemCall, errno) }
 
         /// The system's error message.
         package var reason: String { String(cString: strerror(self.errno)) }
@@ -34,13 +36,24 @@ package enum FileOperations {
     /// - Throws: The failed system call; the old file is then unchanged.
     package static func replaceAtomically(_ path: String, with bytes: [UInt8], isPrivate: Bool = false) throws(Failure)
     {
+        try replaceAtomically(path, isPrivate: isPrivate) { descriptor throws(Failure) in
+            try write(bytes, to: descriptor)
+        }
+    }
+
+    /// Replaces a file atomically with what `writeContents` writes to a descriptor.
+    package static func replaceAtomically(
+        _ path: String,
+        isPrivate: Bool,
+        writeContents: (CInt) throws(Failure) -> Void
+    ) throws(Failure) {
         let temporaryPath = path + ".new"
         // Remove any leftover temporary file, which would keep permissions that may let other users read it.
         if isPrivate { unlink(temporaryPath) }
         let descriptor = open(temporaryPath, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, isPrivate ? 0o600 : 0o640)
         guard descriptor >= 0 else { throw Failure(systemCall: "open", errno: errno) }
         do throws(Failure) {
-            try write(bytes, to: descriptor)
+            try writeContents(descriptor)
             guard fsync(descriptor) == 0 else { throw Failure(systemCall: "fsync", errno: errno) }
         } catch {
             close(descriptor)
@@ -69,6 +82,26 @@ package enum FileOperations {
         try write(bytes, to: descriptor)
         guard fsync(descriptor) == 0 else { throw Failure(systemCall: "fsync", errno: errno) }
         guard link(temporaryPath, path) == 0 || errno == EEXIST else { throw Failure(systemCall: "link", errno: errno) }
+        syncDirectory(of: path)
+    }
+
+    /// Reads a range of a regular file; the result is shorter if the file ends before the range does.
+    package static func read(_ range: Range<Int>, of path: String) throws(Failure) -> [UInt8] {
+        let descriptor: CInt = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+        guard descriptor >= 0 else { throw Failure(systemCall: "open", errno: errno) }
+        defer { close(descriptor) }
+        var (bytes, filled): ([UInt8], Int) = (Array(repeating: 0, count: range.count), 0)
+        while filled < range.count {
+            let count: Int = bytes.withUnsafeMutableBytes {
+                pread(descriptor, $0.baseAddress?.advanced(by: filled), $0.count - filled, range.lowerBound + filled)
+            }
+            if count < 0, errno == EINTR { continue }
+            guard count >= 0 else { throw Failure(systemCall: "read", errno: errno) }
+            if count == 0 { break }
+            filled += count
+        }
+        bytes.removeLast(range.count - filled)
+        return bytes
     }
 
     /// The names of a directory's entries; empty if it cannot be read.
@@ -86,7 +119,7 @@ package enum FileOperations {
         return names
     }
 
-    private static func write(_ bytes: [UInt8], to descriptor: CInt) throws(Failure) {
+    package static func write(_ bytes: [UInt8], to descriptor: CInt) throws(Failure) {
         var written = 0
         while written < bytes.count {
             let count = bytes[written...].withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }

@@ -12,7 +12,7 @@ package struct PrivateTemporaryDirectory: ~Copyable {
             ((base.hasPrefix("/") && base.utf8.count <= 70 ? base : "/tmp") + "/apus-XXXXXX").utf8CString
         )
         guard mkdtemp(&template) != nil else { return nil }
-        path = String(decoding: template.dropLast().map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        path = String(nulTerminated: template)
     }
 
     deinit {
