@@ -101,7 +101,7 @@ import Testing
         let destination = LogOutput.Destination.file(self.directory.file("file"))
         let outputs = (0..<2).map { _ in LogOutput.plain(destination, maxBytes: 4 << 20) }
         let lines = ["x", "y"].map {
-            String(repeating: $0, count: destination.maxLineLength(maxMessageBytes: nil) - 1) + "\n"
+            String(repeating: $0, count: destination.maxLineLength(maxMessageBytes: nil, isNamedPipe: true) - 1) + "\n"
         }
         // More than the pipe has room for, so that both wait for the reader again and again.
         async let text = reader.text(until: "last\n")

@@ -212,10 +212,10 @@ import Testing
         let log = NodeLog(.file, standardError: .file(directory.file("file")), journal: "")
         func waitForMessages(_ count: Int) async {
             await until {
-                log.logSyslogProblems()
+                log.checkOutputs()
                 return log.recentMessages.retainedMessages.count >= count
             }
-            log.logSyslogProblems()
+            log.checkOutputs()
         }
         log.setSyslogServer(SyslogServer(.unix(path), facility: 3, tag: "apus"))
         await waitForMessages(1)

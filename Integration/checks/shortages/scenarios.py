@@ -1,8 +1,11 @@
 """Runs one scenario, and prints a line per check: scenarios.py PROGRAM WORK NAME"""
 
+import atexit
 import http.client
 import json
 import os
+import select
+import signal
 import socket
 import ssl
 import subprocess
@@ -42,10 +45,24 @@ def start_pair():
     return first, second
 
 
-def get(address):
+def get(address: tuple[str, int], path: str = "/web", headers: dict[str, str] | None = None) -> int:
     connection = http.client.HTTPConnection(*address, timeout=PATIENCE)
-    connection.request("GET", "/web", headers={"Connection": "close"})
+    connection.request("GET", path, headers={"Connection": "close"} | (headers or {}))
     return connection.getresponse().status
+
+
+def configure(**sections: object) -> None:
+    """Replaces sections in the file of node a."""
+    (WORK / "a.yaml").write_text(json.dumps(json.loads((WORK / "a.yaml").read_text()) | sections))
+
+
+def reload(node: Node, **sections: object) -> int:
+    configure(**sections)
+    return int(node.ask("POST", "/v1/reload", "{}")[0])
+
+
+def has_logged(text: str) -> bool:
+    return bool(until(f"'{text}' in the log", lambda: text in (WORK / "a.yaml.log").read_text()))
 
 
 def drain(node):
@@ -98,6 +115,90 @@ def memory():
     for limit, status in [(1 << 20, 503), (1 << 32, 200)]:
         Path("/sys/fs/cgroup/memory.max").write_text(f"{limit}\n")
         check(f"a new memory limit of {limit} gives {status}", until(status, lambda status=status: status_of_fifth_client() == status))
+
+
+def threads() -> None:
+    # The limit counts all threads of a user, and does not apply to root.
+    user = 40000 + os.getpid() % 20000
+    as_user = f"setpriv --reuid={user} --regid={user} --clear-groups --inh-caps=+dac_override --ambient-caps=+dac_override"
+    wrapper = WORK / "unprivileged"
+    wrapper.write_text(f'#!/bin/sh\nexec {as_user} "{PROGRAM.path}" "$@"\n')
+    wrapper.chmod(0o755)
+    (WORK / "file").write_text("text")
+    hashed = subprocess.check_output(["openssl", "passwd", "-6", "secret"], text=True).strip()
+    routes = [{"match": {"path": "/web"}, "basic_auth": {"users": {"ann": hashed}}, "pool": "web"}, {"files": str(WORK)}]
+    node = start("a", program=Program(wrapper), listeners={"web": {"address": ANY, "routes": routes}})
+    address = node.address("web")
+
+    def limit(count: int) -> None:
+        subprocess.run([*as_user.split(), "prlimit", f"--pid={node.process.pid}", f"--nproc={count}:"], check=True)
+
+    def statuses() -> tuple[int, int]:
+        return get(address, "/web", {"Authorization": "Basic YW5uOnNlY3JldA=="}), get(address, "/file")
+
+    limit(1)
+    check("a login and a file get 503 without a thread", statuses(), (503, 503))
+    check("a reload can move the log", reload(node, log={"access": f"{WORK}/moved.log"}), 200)
+    check("the moved log gets lines", until("a line", lambda: statuses() and (WORK / "moved.log").stat().st_size > 0))
+    configure(docker={"socket": f"{WORK}/missing.sock", "listener": "web"})
+    node.process.send_signal(signal.SIGHUP)
+    check("a signal adds a Docker source, which reports the shortage", has_logged("no thread is available"))
+    limit(1000)
+    check("both work once threads can start", statuses(), (200, 200))
+    limit(1)
+    node.process.terminate()
+    check("the node stops without a new thread", node.process.wait(PATIENCE), 0)
+    with (WORK / "a.yaml.log").open("w") as log:
+        starved = subprocess.Popen(["prlimit", "--nproc=3", "--core=0", wrapper, "run", WORK / "a.yaml"], stdout=log, stderr=log)
+    atexit.register(starved.kill)
+    check("a start without enough threads names the cause", has_logged("cannot start a thread"))
+
+
+def stalled_log() -> None:
+    os.mkfifo(WORK / "pipe")
+    reader = os.open(WORK / "pipe", os.O_RDONLY | os.O_NONBLOCK)
+    settings = {"name": "a", "threads": 2, "state_directory": str(WORK / "a"), "max_memory": "64MiB"}
+    listeners = {"web": {"address": ANY, "routes": [{"respond": {"status": 204}}]}}
+    log = {"access": {"to": f"{WORK}/pipe", "format": "${status} " + "x" * 32_000}, "max_message_size": "32KiB"}
+    node = start("a", node=settings, log=log, listeners=listeners)
+    address = node.address("web")
+    # The lines take 64 MiB.
+    seen = {get(address) for _ in range(2100)}
+    status = dict(line.split(":", 1) for line in Path(f"/proc/{node.process.pid}/status").read_text().splitlines())
+    check("a stalled log leaves half of the memory to clients", (seen, int(status["RssAnon"].split()[0]) < 32 * 1024), ({204}, True))
+    check("its loss is logged", has_logged("dropped access log lines"))
+    check("a reload can move it", reload(node, log={"access": "/dev/null"}), 200)
+    hangup = select.poll()
+    hangup.register(reader, select.POLLHUP)
+    check("the node gives up on it", bool(hangup.poll(2 * PATIENCE * 1000)))
+
+
+def hung_log_disk() -> None:
+    (WORK / "disk").mkdir()
+    disk = subprocess.Popen(["/usr/bin/python3", Path(__file__).with_name("disk.py"), WORK / "disk"], stdout=sys.stderr)
+    atexit.register(disk.kill)
+    until("the mount", (WORK / "disk").is_mount)
+    # The first close tells the kernel that the file system has no flush operation.
+    (WORK / "disk/access.log").open("a").close()
+
+    def log(*names: str) -> dict[str, object]:
+        return {"access": {"outputs": [{"to": f"{WORK}/{name}"} for name in names]}}
+
+    def is_logged(name: str) -> bool:
+        size = (WORK / name).stat().st_size
+        return bool(until(f"lines in {name}", lambda: get(address) and (WORK / name).stat().st_size > size + 4096))
+
+    node = start("a", log=log("disk/access.log", "other.log"))
+    address = node.address("web")
+    disk.send_signal(signal.SIGSTOP)
+    get(address)
+    check("a hung disk is reported", has_logged("the disk does not respond"))
+    check("another output still gets lines", is_logged("other.log"))
+    check("a reload may keep the hung output", reload(node, log=log("disk/access.log", "third.log")), 200)
+    check("a reload cannot add one", reload(node, log=log("disk/new.log")), 422)
+    check("a reload moves the log away", (reload(node, log=log("moved.log")), is_logged("moved.log")), (200, True))
+    node.process.terminate()
+    check("the node stops", node.process.wait(PATIENCE), 0)
 
 
 def member_disk():

@@ -65,9 +65,17 @@ final class FileDescriptorLogSink: LogSink {
 
     func open() throws(LogDestinationError) {
         guard self.descriptor < 0, let path = self.path else { return }
-        self.descriptor = try Self.open(path)
+        do {
+            self.descriptor = try Self.open(path)
+        } catch {
+            // A named pipe without a reader fails with this error.
+            self.kind = error.errno == ENXIO ? .pipe : .file
+            throw error
+        }
         self.detectDescriptorKind()
     }
+
+    var isNamedPipe: Bool { self.path != nil && self.kind == .pipe }
 
     func reopen() throws(LogDestinationError) -> Bool {
         guard let path = self.path else { return false }

@@ -19,9 +19,11 @@ extension LogOutput.Destination {
 
     /// Returns the maximum line length for this destination, including the line feed.
     ///
-    /// - Parameter maxMessageBytes: The configured message size limit, or nil for the consumer's default.
+    /// - Parameters:
+    ///   - maxMessageBytes: The configured message size limit, or nil for the consumer's default.
+    ///   - isNamedPipe: Whether the file is a named pipe, to which several Apus processes may write at once.
     /// - Returns: The length in bytes that keeps a message and its header within the limit.
-    package func maxLineLength(maxMessageBytes: Int?) -> Int {
+    package func maxLineLength(maxMessageBytes: Int?, isNamedPipe: Bool = false) -> Int {
         switch self {
         case .syslog(let server, _):
             let size = maxMessageBytes ?? SizeLimits.syslog
@@ -29,19 +31,13 @@ extension LogOutput.Destination {
             let header = SyslogFormatter(server, hasSeverities: false).maxHeaderBytes
             // Add 1 because the line's trailing line feed is not sent to syslog.
             return (isDatagram ? min(size, SizeLimits.datagram) : size) - header + 1
-        case .file(let path): return maxMessageBytes ?? (Self.isPipe(path) ? SizeLimits.sharedPipe : SizeLimits.file)
+        case .file: return maxMessageBytes ?? (isNamedPipe ? SizeLimits.sharedPipe : SizeLimits.file)
         case .descriptor(let descriptor):
             return maxMessageBytes
                 ?? (Self.isSharedPipe(descriptor) ? SizeLimits.sharedPipe : SizeLimits.standardOutput)
         // No line length limit applies, since journald limits each field separately.
         case .journal: return .max
         }
-    }
-
-    /// Whether a log path is a named pipe, to which several Apus processes may write at once.
-    private static func isPipe(_ path: String) -> Bool {
-        var status = stat()
-        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFIFO
     }
 
     /// Whether standard output and standard error are one pipe, as after `2>&1`.

@@ -1,3 +1,5 @@
+import Glibc
+
 /// A destination for log lines, which all threads can use: writing never blocks.
 package final class LogOutput: Sendable {
     package enum Destination: Sendable, Equatable {
@@ -13,6 +15,18 @@ package final class LogOutput: Sendable {
         ///
         /// If `hasSeverities` is true, each line starts with a severity prefix such as `<4>`.
         case syslog(SyslogServer, hasSeverities: Bool = false)
+
+        /// The path of the destination if a disk may block it.
+        fileprivate var file: String? {
+            switch self {
+            case .file(let path): return path
+            case .descriptor(let descriptor):
+                var status: stat = stat()
+                let isFile: Bool = fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+                return isFile ? "/dev/fd/\(descriptor)" : nil
+            case .journal, .syslog: return nil
+            }
+        }
     }
 
     /// The time without progress after which ``close()`` and ``flush()`` stop waiting.
@@ -33,15 +47,21 @@ package final class LogOutput: Sendable {
     ///   - destination: Where to write.
     ///   - maxBytes: The queue size, beyond which the oldest lines are dropped.
     ///   - counts: The counters for dropped output.
+    ///   - memory: A budget that may keep the queue smaller than `maxBytes`.
     ///   - droppedLinesNotice: Builds a line that reports the number of dropped chunks, or nil for none.
     package init(
         _ destination: Destination,
         maxBytes: Int,
         counts: LogLossCounters,
+        memory: (any LogMemoryShare)? = nil,
         droppedLinesNotice: (@Sendable (Int) -> [UInt8])? = nil
     ) {
-        self.queue = LogQueue(maxBytes: maxBytes, reportsDroppedLines: droppedLinesNotice != nil, lossCounters: counts)
-        self.thread = .shared
+        self.queue = LogQueue(
+            maxBytes: maxBytes,
+            reportsDroppedLines: droppedLinesNotice != nil,
+            lossCounters: counts,
+            memory: memory
+        )
         let sink: any LogSink =
             switch destination {
             case .file(let path): FileDescriptorLogSink(path: path)
@@ -49,12 +69,15 @@ package final class LogOutput: Sendable {
             case .journal(let path): JournalSink(path: path)
             case .syslog(let server, let hasSeverities): SyslogSink(server, hasSeverities: hasSeverities)
             }
-        self.thread.add(LogWriter(queue: self.queue, sink: sink, droppedLinesNotice: droppedLinesNotice ?? { _ in [] }))
+        let writer = LogWriter(queue: self.queue, sink: sink, droppedLinesNotice: droppedLinesNotice ?? { _ in [] })
+        self.thread = LogThread.add(writer, file: destination.file)
     }
 
-    deinit {
-        // Close the queue, but let the log thread write the lines that it still holds.
-        self.queue.close(discardingPending: false)
+    deinit { self.finish(discardingPending: false) }
+
+    /// Accepts no more lines, and closes the destination once the queued lines are written or discarded.
+    func finish(discardingPending: Bool) {
+        self.queue.close(discardingPending: discardingPending)
         self.thread.wake()
     }
 
@@ -67,11 +90,22 @@ package final class LogOutput: Sendable {
     /// Changes the queue size.
     package func resize(maxBytes: Int) { self.queue.resize(maxBytes: maxBytes) }
 
+    /// Drops the oldest lines that the memory budget has no room for.
+    package func trim() { self.queue.trim() }
+
+    /// Drops the queued lines, but accepts further ones.
+    func dropPending() { self.queue.dropPending() }
+
+    /// Whether the destination has turned out to be a named pipe, which only its thread can check without blocking.
+    package var isNamedPipe: Bool { self.queue.isNamedPipe }
+
     /// The number of queued log bytes that have not been written yet.
-    var unwrittenBytes: Int { self.queue.unwrittenBytes }
+    package var unwrittenBytes: Int { self.queue.unwrittenBytes }
 
     /// The current error from opening or writing the log destination, if any.
-    package var errorMessage: String? { self.queue.errorMessage ?? self.queue.reopenError }
+    package var errorMessage: String? {
+        self.queue.isHung(at: .now) ? "the disk does not respond" : self.queue.errorMessage ?? self.queue.reopenError
+    }
 
     /// Returns whether lines were dropped since the last call.
     package func takeHasDropped() -> Bool { self.queue.takeHasDropped() }
@@ -116,8 +150,7 @@ package final class LogOutput: Sendable {
     /// Writes the queued lines and closes the destination; later lines are dropped and counted.
     package func close() async {
         await self.flush()
-        self.queue.close(discardingPending: true)
-        self.thread.wake()
+        self.finish(discardingPending: true)
     }
 
     /// Sleeps briefly even if the task is cancelled, which it usually is when logs are flushed at shutdown.

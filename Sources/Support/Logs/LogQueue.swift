@@ -9,6 +9,9 @@ final class LogQueue: Sendable {
     /// It is small because a disk may stay full for a long time, and the memory is needed for traffic.
     static let maxBytesWhileWritesFail = 1 << 20
 
+    /// The time after which a call that has not returned counts as a hung disk.
+    static let hangTimeout: Duration = .seconds(5)
+
     /// The log thread's next action for this queue.
     enum NextStep {
         case write([UInt8])
@@ -24,7 +27,7 @@ final class LogQueue: Sendable {
 
     private struct State {
         var maxBytes: Int
-        var pendingChunks = LogChunkQueue()
+        var pendingChunks: LogChunkQueue
         /// The unwritten bytes of the chunk of log lines that is being written.
         var inProgressBytes = 0
         /// The number of log chunks dropped since the last dropped-lines notice.
@@ -36,18 +39,21 @@ final class LogQueue: Sendable {
         /// Why reopening the file after rotation failed, if it did.
         var reopenError: String?
         var closeMode = CloseMode.no
+        /// When the writer began its current step or last made progress in it; nil between steps.
+        var busySince: SuspendingClock.Instant?
     }
 
     private let reportsDroppedLines: Bool
     private let lossCounters: LogLossCounters
     private let state: Mutex<State>
     private let hasDropped: Atomic<Bool> = Atomic(false)
+    private let hasFoundNamedPipe: Atomic<Bool> = Atomic(false)
 
     /// Creates an empty queue.
     ///
     /// If `reportsDroppedLines`, a notice is logged where lines were dropped.
-    init(maxBytes: Int, reportsDroppedLines: Bool, lossCounters: LogLossCounters) {
-        self.state = Mutex(State(maxBytes: maxBytes))
+    init(maxBytes: Int, reportsDroppedLines: Bool, lossCounters: LogLossCounters, memory: (any LogMemoryShare)? = nil) {
+        self.state = Mutex(State(maxBytes: maxBytes, pendingChunks: LogChunkQueue(memory: memory)))
         self.reportsDroppedLines = reportsDroppedLines
         self.lossCounters = lossCounters
     }
@@ -74,6 +80,12 @@ final class LogQueue: Sendable {
         self.countDropped(dropped)
     }
 
+    /// Drops the oldest lines that the memory budget has no room for.
+    func trim() { self.countDropped(self.state.withLock { self.dropOldestOverLimit(&$0) }) }
+
+    /// Drops all lines except those that are being written; the queue stays open.
+    func dropPending() { self.countDropped(self.state.withLock { $0.pendingChunks.removeAll() }) }
+
     /// The number of queued log bytes that have not been written yet.
     var unwrittenBytes: Int { self.state.withLock { $0.pendingChunks.byteCount + $0.inProgressBytes } }
 
@@ -84,6 +96,13 @@ final class LogQueue: Sendable {
     var reopenError: String? { self.state.withLock { $0.reopenError } }
 
     var isOpen: Bool { self.state.withLock { $0.isOpen } }
+
+    var isNamedPipe: Bool { self.hasFoundNamedPipe.load(ordering: .relaxed) }
+
+    /// Whether the writer is stuck in a call to open or write the destination.
+    func isHung(at now: SuspendingClock.Instant) -> Bool {
+        self.state.withLock { $0.busySince }.map { now - $0 >= Self.hangTimeout } ?? false
+    }
 
     /// Returns whether lines were dropped since the last call.
     func takeHasDropped() -> Bool { self.hasDropped.exchange(false, ordering: .relaxed) }
@@ -107,6 +126,11 @@ final class LogQueue: Sendable {
     }
 
     // MARK: For the thread that writes
+
+    /// Records that the writer begins or ends a step, during which a disk may block it.
+    func setBusy(_ isBusy: Bool) { self.state.withLock { $0.busySince = isBusy ? .now : nil } }
+
+    func setIsNamedPipe(_ isNamedPipe: Bool) { self.hasFoundNamedPipe.store(isNamedPipe, ordering: .relaxed) }
 
     /// Returns what the log thread should do next.
     ///
@@ -155,6 +179,7 @@ final class LogQueue: Sendable {
         self.state.withLock { state in
             state.inProgressBytes = unwrittenBytes
             state.errorMessage = nil
+            if state.busySince != nil { state.busySince = .now }
         }
     }
 
@@ -186,7 +211,8 @@ final class LogQueue: Sendable {
     private func dropOldestOverLimit(_ state: inout State) -> [[UInt8]] {
         let max = state.errorMessage == nil ? state.maxBytes : min(state.maxBytes, Self.maxBytesWhileWritesFail)
         var dropped: [[UInt8]] = []
-        while state.pendingChunks.byteCount + state.inProgressBytes > max, let oldest = state.pendingChunks.takeFirst()
+        while state.pendingChunks.byteCount + state.inProgressBytes > max || state.pendingChunks.exceedsBudget,
+            let oldest = state.pendingChunks.takeFirst()
         {
             dropped.append(oldest)
         }
@@ -202,36 +228,5 @@ final class LogQueue: Sendable {
         guard chunks > 0 else { return }
         self.hasDropped.store(true, ordering: .relaxed)
         self.lossCounters.recordDropped(chunks: chunks, bytes: bytes)
-    }
-}
-
-/// A FIFO queue of log chunks with amortized constant-time removal.
-struct LogChunkQueue {
-    private var chunks: [[UInt8]] = []
-    private var headIndex = 0
-    private(set) var byteCount = 0
-
-    mutating func append(_ chunk: [UInt8]) {
-        self.chunks.append(chunk)
-        self.byteCount += chunk.count
-    }
-
-    mutating func takeFirst() -> [UInt8]? {
-        guard self.headIndex < self.chunks.count else { return nil }
-        let chunk = self.chunks[self.headIndex]
-        self.chunks[self.headIndex] = []
-        self.headIndex += 1
-        self.byteCount -= chunk.count
-        // Compact the array only once half of its chunks are consumed, which keeps removal amortized O(1).
-        if self.headIndex * 2 >= self.chunks.count {
-            self.chunks.removeFirst(self.headIndex)
-            self.headIndex = 0
-        }
-        return chunk
-    }
-
-    mutating func removeAll() -> [[UInt8]] {
-        defer { self = LogChunkQueue() }
-        return Array(self.chunks[self.headIndex...])
     }
 }

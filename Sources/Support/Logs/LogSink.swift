@@ -24,10 +24,14 @@ protocol LogSink: AnyObject {
 
     /// The prefix of the error message for a failed write.
     var writeErrorPrefix: String { get }
+
+    /// Whether the last attempt to open the destination found a named pipe.
+    var isNamedPipe: Bool { get }
 }
 
 extension LogSink {
     var writeErrorPrefix: String { "cannot write" }
+    var isNamedPipe: Bool { false }
 }
 
 enum LogWriteResult: Equatable {

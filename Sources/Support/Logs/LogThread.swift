@@ -3,35 +3,57 @@ import CLinux
 import Glibc
 import Synchronization
 
-/// The single thread that writes all logs, so that neither a slow disk nor a hanging reader ever blocks another thread.
+/// A thread that writes logs, so that neither a slow disk nor a hanging reader ever blocks another thread.
 ///
 /// The thread never waits for a reader: text that one destination has no room for stays queued, while the others are served. Only
-/// a disk can block this thread itself.
+/// a disk can block it, so each file has its own thread, and all other destinations share one.
 final class LogThread: Sendable {
-    static let shared = LogThread()
+    static let shared: LogThread = {
+        guard let thread = LogThread(file: nil), thread.start() else {
+            preconditionFailure("cannot start the log thread: no thread or descriptor is available")
+        }
+        return thread
+    }()
+
+    /// The running threads of files, by path.
+    private static let threadsByFile: Mutex<[String: LogThread]> = Mutex([:])
 
     /// Transfers a non-Sendable `LogWriter` to the log thread, which then owns it.
     private struct PendingWriter: @unchecked Sendable {
         let writer: LogWriter
     }
 
+    /// The path of the file that this thread writes until its last writer has finished; nil for the shared thread.
+    private let file: String?
     /// An eventfd that wakes the thread.
     private let wakeupFD: CInt
     private let isAsleep = Atomic(false)
     private let pendingWriters = Mutex<[PendingWriter]>([])
 
-    private init() {
-        self.wakeupFD = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
-        precondition(self.wakeupFD >= 0, "cannot create log eventfd: \(String(cString: strerror(errno)))")
-        let status = DetachedThread.start { self.run() }
-        precondition(status == 0, "cannot start log thread: \(String(cString: strerror(status)))")
+    private init?(file: String?) {
+        let descriptor: CInt = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
+        guard descriptor >= 0 else { return nil }
+        (self.file, self.wakeupFD) = (file, descriptor)
     }
 
-    /// Hands a log writer over to the log thread.
-    func add(_ writer: sending LogWriter) {
-        let pending = PendingWriter(writer: writer)
-        self.pendingWriters.withLock { $0.append(pending) }
-        self.wake()
+    deinit { close(self.wakeupFD) }
+
+    private func start() -> Bool { DetachedThread.start { self.run() } == 0 }
+
+    /// Hands a writer over to the thread of its file, and returns that thread.
+    ///
+    /// The shared thread takes the writer if `file` is nil or no thread can be started.
+    static func add(_ writer: sending LogWriter, file: String?) -> LogThread {
+        // Start the shared thread with the first output, since a reload may need it when no thread can be started.
+        let (pending, shared) = (PendingWriter(writer: writer), self.shared)
+        let thread: LogThread = self.threadsByFile.withLock { threads in
+            if let file, threads[file] == nil, let new = LogThread(file: file), new.start() { threads[file] = new }
+            let thread: LogThread = file.flatMap { threads[$0] } ?? shared
+            thread.pendingWriters.withLock { $0.append(pending) }
+            return thread
+        }
+        thread.wake()
+        return thread
     }
 
     /// Wakes the log thread, so that it checks its queues.
@@ -68,11 +90,22 @@ final class LogThread: Sendable {
                 return false
             }
             guard !hasMore else { continue }
+            if writers.isEmpty, self.unregisterIfUnused() { return }
             // Rounded up: otherwise the loop would spin during the last millisecond.
             let timeout = retryAt.map { CInt(clamping: ($0 - min($0, now)) / 1_000_000 + 1) } ?? -1
             _ = poll(&waits, nfds_t(waits.count), timeout)
             var wakeups: UInt64 = 0
             if waits[0].revents != 0 { _ = read(self.wakeupFD, &wakeups, MemoryLayout<UInt64>.size) }
+        }
+    }
+
+    /// Returns whether the thread may exit, because it belongs to a file and can get no further writer.
+    private func unregisterIfUnused() -> Bool {
+        guard let file = self.file else { return false }
+        return Self.threadsByFile.withLock { threads in
+            guard self.pendingWriters.withLock({ $0.isEmpty }) else { return false }
+            threads[file] = nil
+            return true
         }
     }
 

@@ -1,6 +1,6 @@
 import Glibc
 
-/// Writes one destination's queue incrementally on the shared log thread.
+/// Writes one destination's queue incrementally on a log thread.
 final class LogWriter {
     /// The result of a write step, which tells the log thread when to run this writer again.
     enum Step {
@@ -44,11 +44,14 @@ final class LogWriter {
 
     /// Writes as much queued log output as the destination accepts; `now` is the current time in nanoseconds.
     func writePending(now: UInt64) -> Step {
+        self.queue.setBusy(true)
+        defer { self.queue.setBusy(false) }
         if self.queue.takeReopenRequest() { self.reopen() }
         if self.queue.wasClosedWithoutFlushing { return self.closeSink() }
         guard now >= self.retryAtNanoseconds else { return .backingOff(self.retryAtNanoseconds) }
         if !self.queue.isOpen || self.hasFailed {
             do throws(LogDestinationError) {
+                defer { self.queue.setIsNamedPipe(self.sink.isNamedPipe) }
                 try self.sink.open()
             } catch {
                 if error.errno == EINPROGRESS { return self.retrySoon(now: now) }
@@ -154,6 +157,7 @@ final class LogWriter {
         do throws(LogDestinationError) {
             let isDifferentFile = try self.sink.reopen()
             self.queue.clearReopenFailure()
+            self.queue.setIsNamedPipe(self.sink.isNamedPipe)
             guard isDifferentFile else { return }
             // Rewrite a partly written line in full to the new file.
             self.writtenBytesOfChunk =

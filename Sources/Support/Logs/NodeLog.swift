@@ -23,7 +23,9 @@ package final class NodeLog: Sendable {
     /// The maximum line length in bytes for the main log output.
     private let maxLineLength: Int
     private let syslog = Mutex<Syslog?>(nil)
+    private let replacedOutputs: Mutex<ReplacedLogOutputs> = Mutex(ReplacedLogOutputs())
     private let lastReportedSyslogError = Mutex<String?>(nil)
+    private let lastReportedMainError: Mutex<String?> = Mutex(nil)
 
     /// A syslog server that receives a copy of the node's log messages.
     private struct Syslog {
@@ -72,6 +74,14 @@ package final class NodeLog: Sendable {
         set { self.minimumLevel.withLock { $0 = newValue } }
     }
 
+    /// Sizes the queues for the node's memory limit.
+    ///
+    /// Their share is fixed, because the messages matter most when memory is short.
+    package func setMemoryLimit(_ bytes: Int) {
+        let outputs: [LogOutput?] = [self.standardError, self.mainOutput, self.syslog.withLock { $0?.output }]
+        for output in outputs { output?.resize(maxBytes: min(Self.maxQueuedBytes, bytes / 64)) }
+    }
+
     /// Hides the configuration's secrets in the fields that may quote a URL or an error.
     package func hide(_ secrets: Secrets) { self.secrets.withLock { $0 = secrets } }
 
@@ -99,16 +109,27 @@ package final class NodeLog: Sendable {
         // Messages already queued for the old server are still sent to it, unless it is unreachable.
         self.syslog.withLock { $0 = new }
         guard former?.output !== new?.output else { return }
+        if let former { self.replacedOutputs.withLock { $0.add(former.output, now: .now) } }
         self.lastReportedSyslogError.withLock { $0 = nil }
         if let reason = former?.output.errorMessage {
             self.logLocally(.warning, "dropping log messages queued for the previous syslog server", reason: reason)
         }
     }
 
-    /// Logs when sending to the syslog server starts or stops failing.
+    /// Logs outputs that start or stop failing, and closes replaced ones.
     ///
     /// Call it periodically.
-    package func logSyslogProblems() {
+    package func checkOutputs(now: ContinuousClock.Instant = .now) {
+        self.replacedOutputs.withLock { $0.sweep(now: now) }
+        self.logSyslogProblems()
+        let error: String? = self.errorMessage
+        guard self.lastReportedMainError.withLock({ exchange(&$0, with: error) }) != error, let error else { return }
+        // The message still reaches syslog and the dashboard.
+        Logger(label: "apus") { self.makeLogHandler(label: $0) }
+            .error("cannot write the node's log", metadata: ["reason": "\(error)"])
+    }
+
+    private func logSyslogProblems() {
         let error = self.syslog.withLock { $0?.output }?.errorMessage
         let hasChanged = self.lastReportedSyslogError.withLock { reported in
             defer { reported = error }

@@ -75,9 +75,9 @@ struct NodeLogMessage {
         var seconds = time(nil)
         var parts = tm()
         localtime_r(&seconds, &parts)
-        var buffer = [CChar](repeating: 0, count: 64)
+        var buffer = [UInt8](repeating: 0, count: 64)
         let count = strftime(&buffer, buffer.count, format, &parts)
-        return String(decoding: buffer[..<count].map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        return String(decoding: buffer[..<count], as: UTF8.self)
     }
 
     // MARK: Syslog

@@ -1,3 +1,4 @@
+import Base
 import Glibc
 
 /// Converts log lines to syslog messages.
@@ -80,9 +81,9 @@ struct SyslogFormatter {
         if second == self.cachedTimestamp.second { return self.cachedTimestamp.text }
         var parts = tm()
         if case .local = self.framing { localtime_r(&second, &parts) } else { gmtime_r(&second, &parts) }
-        var buffer = [CChar](repeating: 0, count: 64)
+        var buffer = [UInt8](repeating: 0, count: 64)
         let count = strftime(&buffer, buffer.count, format, &parts)
-        let text = String(decoding: buffer[..<count].map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        let text = String(decoding: buffer[..<count], as: UTF8.self)
         self.cachedTimestamp = (second, text)
         return text
     }
@@ -90,7 +91,7 @@ struct SyslogFormatter {
     private static var hostName: String {
         var buffer = [CChar](repeating: 0, count: 256)
         guard gethostname(&buffer, buffer.count - 1) == 0 else { return "-" }
-        let name = String(decoding: buffer.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        let name = String(nulTerminated: buffer)
         return name.isEmpty || !name.utf8.allSatisfy { (0x21...0x7E).contains($0) } ? "-" : name
     }
 }

@@ -30,6 +30,7 @@ import Testing
     private let directory: TemporaryDirectory
     private let recorder = Recorder()
     private let counts = LogLossCounters()
+    private let memory = AccessLogMemory()
 
     init() throws { self.directory = try TemporaryDirectory() }
 
@@ -45,9 +46,9 @@ import Testing
     }
 
     private func start(_ files: [String]) throws -> (AccessLog, AccessLogManager) {
-        let log = try #require(AccessLog(try self.configuration(files).log, counts: self.counts))
+        let log = try #require(AccessLog(try self.configuration(files).log, counts: self.counts, memory: self.memory))
         let logger = Logger(label: "test") { [recorder] _ in recorder }
-        return (log, AccessLogManager(log, lossCounters: self.counts, workers: [], logger: logger))
+        return (log, AccessLogManager(log, counts: self.counts, memory: self.memory, workers: [], logger: logger))
     }
 
     private func wait(until condition: () -> Bool) async throws {
@@ -71,9 +72,56 @@ import Testing
             #expect(TemporaryDirectory.content(of: self.directory.file("file"))?.count == round * count * 1_024)
         }
         #expect(writers[0].unwrittenBytes > 0 && writers[0].errorMessage == nil)
-        manager.logWriteProblems()
+        manager.checkOutputs()
         let warning = "dropped access log lines that could not be written in time"
         #expect(self.messages.last == "\(warning): \(self.directory.file("missing/file"))")
+    }
+
+    @Test func stalledOutputsFollowTheMemoryLimitAndLeaveRoomForOthers() async throws {
+        try #require(mkfifo(self.directory.file("pipe"), 0o600) == 0)
+        let reader = open(self.directory.file("pipe"), O_RDONLY | O_NONBLOCK | O_CLOEXEC)
+        defer { close(reader) }
+        self.memory.setMemoryLimit(64 << 20)
+        let (log, manager) = try self.start(["pipe", "file"])
+        let (budget, chunk) = (self.memory.budget, [UInt8](repeating: 10, count: 32 << 10))
+        let (stalled, healthy) = (log.outputs[0].writer, log.outputs[1].writer)
+        for _ in 0..<512 { stalled.write(chunk) }
+        #expect((4 << 20...8 << 20).contains(budget.bufferedBytes))
+
+        // Without a grant, only the reserve remains, also for an output that a reload has replaced.
+        try await manager.prepareLogSwitch(for: self.configuration(["file"]))()
+        budget.setGrant(0)
+        manager.reclaim()
+        #expect(budget.bufferedBytes <= 1 << 20)
+        for _ in 0..<4 { healthy.write(chunk) }
+        try await self.wait { healthy.unwrittenBytes == 0 }
+        #expect(TemporaryDirectory.content(of: self.directory.file("file"))?.count == 4 * chunk.count)
+
+        manager.checkOutputs(now: .now + ReplacedLogOutputs.timeout)
+        #expect(budget.bufferedBytes == 0)
+    }
+
+    @Test func aReplacedLogKeepsNoBuffer() async throws {
+        let (log, _) = try self.start(["file"])
+        let batch = AccessLogBatch(log.outputs[0])
+        batch.append(.init(string: "before\n"))
+        batch.flush()
+        batch.stopBuffering()
+        #expect(batch.capacity == 0)
+        batch.append(.init(string: "after\n"))
+        #expect(batch.capacity == 0)
+        try await self.wait { log.outputs[0].writer.unwrittenBytes == 0 }
+        #expect(TemporaryDirectory.content(of: self.directory.file("file"))?.count == 13)
+    }
+
+    @Test(arguments: [true, false])
+    func aNamedPipeGetsShortLines(hasReader: Bool) async throws {
+        try #require(mkfifo(self.directory.file("pipe"), 0o600) == 0)
+        let reader = hasReader ? open(self.directory.file("pipe"), O_RDONLY | O_NONBLOCK | O_CLOEXEC) : nil
+        defer { if let reader { close(reader) } }
+        let (log, _) = try self.start(["pipe", "file"])
+        for output in log.outputs { _ = await output.writer.waitForOpenReturningError() }
+        #expect(log.outputs.map { AccessLogBatch($0).maxLineLength } == [4_096, 32_767])
     }
 
     @Test(arguments: [true, false])
@@ -84,14 +132,14 @@ import Testing
         defer { rmdir(path) }
         let (log, manager) = try self.start(["bad", "file"])
         try await self.wait { log.outputs[0].writer.errorMessage != nil }
-        manager.logWriteProblems()
+        manager.checkOutputs()
         if isRepaired {
             try #require(rmdir(path) == 0)
             try await self.wait { log.outputs[0].writer.errorMessage == nil }
         } else {
             try await manager.prepareLogSwitch(for: self.configuration(["file"]))()
         }
-        manager.logWriteProblems()
+        manager.checkOutputs()
         let recovery = isRepaired ? ["access log is writable again: \(path)"] : []
         #expect(self.messages == ["cannot write access log: \(path)"] + recovery)
     }

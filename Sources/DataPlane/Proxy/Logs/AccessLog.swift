@@ -14,6 +14,8 @@ final class AccessLog: Sendable {
         let writer: LogOutput
         /// The maximum line length in bytes, including the line feed.
         let maxLineLength: Int
+        /// The maximum line length if the destination turns out to be a named pipe.
+        let maxPipeLineLength: Int
     }
 
     /// One output for each distinct destination; never empty.
@@ -30,7 +32,12 @@ final class AccessLog: Sendable {
     /// Returns nil if access logging is off.
     ///
     /// The previous log's writers are reused for the destinations that are unchanged.
-    init?(_ log: Configuration.Log, previous: AccessLog? = nil, counts: LogLossCounters) {
+    init?(
+        _ log: Configuration.Log,
+        previous: AccessLog? = nil,
+        counts: LogLossCounters,
+        memory: AccessLogMemory = AccessLogMemory()
+    ) {
         let entries: [Configuration.Log.AccessOutput] = log.accessOutputs
         var destinations: [Configuration.Log.AccessDestination] = []
         for entry in entries where !destinations.contains(entry.destination) { destinations.append(entry.destination) }
@@ -48,8 +55,9 @@ final class AccessLog: Sendable {
             return Output(
                 destination: destination,
                 name: name,
-                writer: kept ?? LogOutput(target, maxBytes: maxBytes, counts: counts),
-                maxLineLength: target.maxLineLength(maxMessageBytes: log.maxMessageSize)
+                writer: kept ?? LogOutput(target, maxBytes: maxBytes, counts: counts, memory: memory.makeShare()),
+                maxLineLength: target.maxLineLength(maxMessageBytes: log.maxMessageSize),
+                maxPipeLineLength: target.maxLineLength(maxMessageBytes: log.maxMessageSize, isNamedPipe: true)
             )
         }
         let isPlain: Bool = entries.count == 1 && entries[0].conditions.isEmpty && entries[0].samplePerMillion == nil

@@ -6,24 +6,30 @@ final class AccessLogBatch {
     /// The number of buffered bytes that triggers a flush.
     private static let flushThresholdBytes = 32_768
 
-    /// The maximum line length in bytes, including the line feed.
-    let maxLineLength: Int
     /// Whether each line is flushed at once.
-    var isUnbuffered: Bool = false
-    private let writer: LogOutput
+    private var isUnbuffered: Bool = false
+    private let output: AccessLog.Output
+    private var isNamedPipe: Bool = false
     private var lines: [UInt8] = []
 
-    init(_ output: AccessLog.Output) { (self.writer, self.maxLineLength) = (output.writer, output.maxLineLength) }
+    init(_ output: AccessLog.Output) { self.output = output }
+
+    /// The maximum line length in bytes, including the line feed.
+    var maxLineLength: Int {
+        if self.lines.isEmpty { self.isNamedPipe = self.output.writer.isNamedPipe }
+        return self.isNamedPipe ? self.output.maxPipeLineLength : self.output.maxLineLength
+    }
+
+    /// The bytes allocated for lines.
+    var capacity: Int { self.lines.capacity }
 
     /// Appends a JSON line, truncated if necessary.
     func append(_ line: ByteBuffer) {
-        if self.lines.capacity < Self.flushThresholdBytes {
-            self.lines.reserveCapacity(Self.flushThresholdBytes + 2_048)
-        }
-        if line.readableBytes <= self.maxLineLength {
+        let limit: Int = self.maxLineLength
+        if line.readableBytes <= limit {
             line.withUnsafeReadableBytes { self.lines.append(contentsOf: $0) }
         } else {
-            self.lines += LogLineTruncator(object: Array(line.readableBytesView)).truncated(to: self.maxLineLength)
+            self.lines += LogLineTruncator(object: Array(line.readableBytesView)).truncated(to: limit)
         }
         self.lineAppended()
     }
@@ -35,19 +41,29 @@ final class AccessLogBatch {
     }
 
     private func lineAppended() {
-        if self.lines.count >= Self.flushThresholdBytes || self.isUnbuffered { self.flush() }
+        guard self.lines.count >= Self.flushThresholdBytes || self.isUnbuffered else { return }
+        self.flush()
+        // The next batch of a busy log will be as large.
+        if !self.isUnbuffered { self.lines.reserveCapacity(Self.flushThresholdBytes + 2_048) }
     }
 
     /// Passes the lines to the log thread.
     func flush() {
         guard !self.lines.isEmpty else { return }
-        if self.lines.count >= Self.flushThresholdBytes / 2 {
-            self.writer.write(self.lines)
+        if self.lines.count >= Self.flushThresholdBytes, self.lines.count > self.lines.capacity / 8 * 7 {
+            self.output.writer.write(self.lines)
             self.lines = []
         } else {
-            // Copy to an exact-size array, so that a few queued lines do not retain the capacity of a full batch.
-            self.writer.write(self.lines.withUnsafeBytes { [UInt8]($0) })
-            self.lines.removeAll(keepingCapacity: true)
+            // Copy to an exact-size array, because the queue's limits count lines and not unused capacity.
+            self.output.writer.write(self.lines.withUnsafeBytes { [UInt8]($0) })
+            self.lines.removeAll(keepingCapacity: !self.isUnbuffered && self.lines.count < Self.flushThresholdBytes)
         }
+    }
+
+    /// Flushes each line at once from now on, and frees the buffer.
+    func stopBuffering() {
+        self.isUnbuffered = true
+        self.flush()
+        self.lines = []
     }
 }

@@ -7,19 +7,14 @@ import NIOCore
 private struct OpenAccessLogs {
     /// The access log of the current configuration, if any.
     var current: AccessLog?
-    /// The access logs that a reload has replaced, to which requests still in flight may write.
-    var replacedLogs: [AccessLog] = []
+    /// The outputs that a reload has replaced, to which requests still in flight may write.
+    var replaced: ReplacedLogOutputs = ReplacedLogOutputs()
     /// The error that was last logged for each failing output, by name.
     var reportedErrors: [String: String] = [:]
     /// The number of dropped access log bytes at the last warning, and the time of that warning.
     var lastDroppedBytesWarning: (bytes: UInt64, time: ContinuousClock.Instant)?
 
-    /// Releases the replaced logs that are no longer in use, which closes them.
-    mutating func closeUnusedLogs() {
-        for index in self.replacedLogs.indices.reversed() where isKnownUniquelyReferenced(&self.replacedLogs[index]) {
-            self.replacedLogs.remove(at: index)
-        }
-    }
+    var allOutputs: [LogOutput] { self.replaced.outputs + (self.current?.outputs.map(\.writer) ?? []) }
 }
 
 /// A new configuration's access log cannot be opened.
@@ -35,13 +30,14 @@ package final class AccessLogManager: Sendable {
 
     /// The counters of dropped access log output, accumulated across reloads.
     let lossCounters: LogLossCounters
+    let memory: AccessLogMemory
     private let logs: NIOLockedValueBox<OpenAccessLogs>
     private let workers: [Worker]
     private let activity: ActivityFilter = ActivityFilter()
     private let logger: Logger
 
-    init(_ log: AccessLog?, lossCounters: LogLossCounters, workers: [Worker], logger: Logger) {
-        (self.lossCounters, self.workers, self.logger) = (lossCounters, workers, logger)
+    init(_ log: AccessLog?, counts: LogLossCounters, memory: AccessLogMemory, workers: [Worker], logger: Logger) {
+        (self.lossCounters, self.memory, self.workers, self.logger) = (counts, memory, workers, logger)
         self.logs = NIOLockedValueBox(OpenAccessLogs(current: log))
     }
 
@@ -53,7 +49,7 @@ package final class AccessLogManager: Sendable {
     package func prepareLogSwitch(for configuration: Configuration) async throws -> @Sendable () async -> Void {
         let current = self.logs.withLockedValue { $0.current }
         if let current, current.hasSameSettings(as: configuration.log) { return {} }
-        let log = AccessLog(configuration.log, previous: current, counts: self.lossCounters)
+        let log = AccessLog(configuration.log, previous: current, counts: self.lossCounters, memory: self.memory)
         for output in log?.outputs ?? [] where current?.outputs.contains(where: { $0.writer === output.writer }) != true
         {
             if let problem = await output.writer.waitForOpenReturningError() {
@@ -66,7 +62,10 @@ package final class AccessLogManager: Sendable {
     private func switchAccessLog(_ log: AccessLog?) async {
         log?.divideQueueSpace()
         self.logs.withLockedValue { logs in
-            if let current = logs.current { logs.replacedLogs.append(current) }
+            for old in logs.current?.outputs ?? []
+            where log?.outputs.contains(where: { $0.writer === old.writer }) != true {
+                logs.replaced.add(old.writer, now: .now)
+            }
             logs.current = log
         }
         for worker in self.workers { try? await worker.eventLoop.submit { worker.setAccessLog(log) }.get() }
@@ -87,15 +86,24 @@ package final class AccessLogManager: Sendable {
         }
     }
 
-    /// Logs access log write errors and dropped lines.
+    /// Drops the oldest lines that the memory budget has no room for, starting with the longest queue.
+    func reclaim() {
+        let outputs: [(output: LogOutput, bytes: Int)] =
+            self.logs.withLockedValue { $0.allOutputs }.map { ($0, $0.unwrittenBytes) }
+        for (output, _) in outputs.sorted(by: { $0.bytes > $1.bytes }) { output.trim() }
+    }
+
+    /// Logs access log write errors and dropped lines, and closes replaced outputs.
     ///
     /// Call it periodically.
-    package func logWriteProblems() { self.logWriteProblems(isShuttingDown: false) }
+    package func checkOutputs(now: ContinuousClock.Instant = .now) {
+        self.logs.withLockedValue { $0.replaced.sweep(now: now) }
+        self.logWriteProblems(isShuttingDown: false)
+    }
 
     private func logWriteProblems(isShuttingDown: Bool) {
         let losses = self.lossCounters.totals
         let (outputs, lost) = self.logs.withLockedValue { logs -> ([AccessLog.Output], UInt64) in
-            logs.closeUnusedLogs()
             let reported = logs.lastDroppedBytesWarning
             let isDue = isShuttingDown || reported.map { .now - $0.time >= Self.dropWarningInterval } ?? true
             let lost = isDue ? losses.droppedBytes - (reported?.bytes ?? 0) : 0
@@ -130,10 +138,10 @@ package final class AccessLogManager: Sendable {
 
     /// Flushes and closes all access logs.
     func close() async {
-        let logs = self.logs.withLockedValue { $0.replacedLogs + [$0.current].compactMap(\.self) }
+        let outputs: [LogOutput] = self.logs.withLockedValue { $0.allOutputs }
         // Close them at the same time, so that the timeouts of stalled outputs do not add up.
         await withDiscardingTaskGroup { group in
-            for output in logs.flatMap(\.outputs) { group.addTask { await output.writer.close() } }
+            for output in outputs { group.addTask { await output.close() } }
         }
         self.logWriteProblems(isShuttingDown: true)
     }

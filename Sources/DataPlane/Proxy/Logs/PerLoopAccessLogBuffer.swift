@@ -347,10 +347,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     func flush() { for batch in self.batches { batch.flush() } }
 
     /// Flushes each line immediately from now on, since ``flush()`` is no longer called periodically.
-    func flushAndStopBuffering() {
-        for batch in self.batches { batch.isUnbuffered = true }
-        self.flush()
-    }
+    func flushAndStopBuffering() { for batch in self.batches { batch.stopBuffering() } }
 }
 
 extension RequestView {

@@ -7,6 +7,8 @@ import Synchronization
 package final class BlockingQueue: @unchecked Sendable {
     /// The queue is full, or has no thread and cannot start one.
     package struct Unavailable: Error, CustomStringConvertible {
+        package init() {}
+
         package var description: String { "no thread is available" }
     }
 
@@ -22,9 +24,9 @@ package final class BlockingQueue: @unchecked Sendable {
     }
 
     /// The queue for files in `node.state_directory`.
-    package static let stateDirectory: BlockingQueue = BlockingQueue(maxThreads: 16)
+    package static let stateDirectory: BlockingQueue = BlockingQueue(maxThreads: 16, keepsThread: true)
     /// The queue for long computations that wait for nothing, such as parsing a download.
-    package static let computation: BlockingQueue = BlockingQueue(maxThreads: 4)
+    package static let computation: BlockingQueue = BlockingQueue(maxThreads: 4, keepsThread: true)
 
     package static let maxUnfinishedJobs = 16_384
     private static let threadIdleTimeoutSeconds = 10
@@ -32,6 +34,7 @@ package final class BlockingQueue: @unchecked Sendable {
 
     private let resource: String?
     private let maxThreads: Int
+    private let keepsThread: Bool
     private let state = Mutex(State())
     /// A semaphore that counts the queued jobs.
     private let semaphore = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
@@ -39,17 +42,22 @@ package final class BlockingQueue: @unchecked Sendable {
     /// Returns the queue that all users of a resource share, even across reloads; `resource` is a path or a host name.
     package static func shared(for resource: String, maxThreads: Int = 16) -> BlockingQueue {
         self.queuesByResource.withLock { queues in
-            let queue = queues[resource]?.queue ?? BlockingQueue(resource: resource, maxThreads: maxThreads)
+            let queue =
+                queues[resource]?.queue ?? BlockingQueue(resource: resource, maxThreads: maxThreads, keepsThread: false)
             queues[resource] = WeakReference(queue: queue)
             return queue
         }
     }
 
     /// Creates a queue; with one thread, jobs run in order.
-    package convenience init(maxThreads: Int) { self.init(resource: nil, maxThreads: maxThreads) }
+    ///
+    /// With `keepsThread`, the last thread never exits, so the queue still works when the process can start no more.
+    package convenience init(maxThreads: Int, keepsThread: Bool = false) {
+        self.init(resource: nil, maxThreads: maxThreads, keepsThread: keepsThread)
+    }
 
-    private init(resource: String?, maxThreads: Int) {
-        (self.resource, self.maxThreads) = (resource, maxThreads)
+    private init(resource: String?, maxThreads: Int, keepsThread: Bool) {
+        (self.resource, self.maxThreads, self.keepsThread) = (resource, maxThreads, keepsThread)
         sem_init(self.semaphore, 0, 0)
     }
 
@@ -83,22 +91,27 @@ package final class BlockingQueue: @unchecked Sendable {
         _ job: @escaping @Sendable () throws -> Value,
         completion: @escaping @Sendable (Result<Value, any Error>) -> Void
     ) {
-        if !self.enqueue(mayReject: true, { completion(Result(catching: job)) }) { completion(.failure(Unavailable())) }
+        let isQueued: Bool = self.enqueue(limit: Self.maxUnfinishedJobs) { completion(Result(catching: job)) }
+        if !isQueued { completion(.failure(Unavailable())) }
     }
 
     /// Queues a job even if the queue is full, so the caller must limit its jobs.
     ///
-    /// If no thread can be started, the job waits until a later submission starts one.
-    package func submit(_ job: @escaping @Sendable () -> Void) { _ = self.enqueue(mayReject: false, job) }
+    /// - Returns: False if the queue has no thread and cannot start one, in which case the job does not run.
+    @discardableResult
+    package func submit(_ job: @escaping @Sendable () -> Void) -> Bool { self.enqueue(limit: .max, job) }
 
-    private func enqueue(mayReject: Bool, _ job: @escaping @Sendable () -> Void) -> Bool {
+    /// Starts a thread ahead of the first job, if the queue has none.
+    package func startThread() { self.submit {} }
+
+    private func enqueue(limit: Int, _ job: @escaping @Sendable () -> Void) -> Bool {
         let isQueued: Bool = self.state.withLock { state in
             if state.threadCount < min(state.unfinishedJobCount + 1, self.maxThreads),
                 DetachedThread.start({ self.runJobs() }) == 0
             {
                 state.threadCount += 1
             }
-            if mayReject, state.threadCount == 0 || state.unfinishedJobCount >= Self.maxUnfinishedJobs { return false }
+            guard state.threadCount > 0, state.unfinishedJobCount < limit else { return false }
             state.jobs.append(job)
             state.unfinishedJobCount += 1
             return true
@@ -132,8 +145,9 @@ package final class BlockingQueue: @unchecked Sendable {
 
     private func retireThreadIfIdle() -> Bool {
         self.state.withLock { state in
-            if state.jobs.isEmpty { state.threadCount -= 1 }
-            return state.jobs.isEmpty
+            guard state.jobs.isEmpty, state.threadCount > 1 || !self.keepsThread else { return false }
+            state.threadCount -= 1
+            return true
         }
     }
 }

@@ -3,6 +3,8 @@
 #define _GNU_SOURCE
 #include "stacks.h"
 
+#include "standby.h"
+
 #if !__has_feature(address_sanitizer) && !__has_feature(thread_sanitizer)
 
 #include <dlfcn.h>
@@ -14,7 +16,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-typedef void *thread_function(void *);
 typedef int create_function(pthread_t *, const pthread_attr_t *, thread_function *, void *);
 
 struct thread_start {
@@ -49,7 +50,7 @@ static void *run_thread(void *pointer) {
     return start.function(start.argument);
 }
 
-int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, thread_function *function, void *argument) {
+int apus_create_thread(pthread_t *thread, const pthread_attr_t *attributes, thread_function *function, void *argument) {
     create_function *create = (create_function *)dlsym(RTLD_NEXT, "pthread_create");
     if (!is_enabled) return create(thread, attributes, function, argument);
     struct thread_start *start = malloc(sizeof *start);
@@ -57,6 +58,14 @@ int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, thread_f
     *start = (struct thread_start){function, argument};
     int status = create(thread, attributes, run_thread, start);
     if (status != 0) free(start);
+    return status;
+}
+
+int pthread_create(pthread_t *thread, const pthread_attr_t *attributes, thread_function *function, void *argument) {
+    int status = apus_create_thread(thread, attributes, function, argument);
+    if (status != EAGAIN) return status;
+    if (apus_defer_worker(attributes, function, argument)) return 0;
+    apus_report_thread_shortage();
     return status;
 }
 

@@ -105,6 +105,8 @@ final class CompressionScheduler {
         if encoder.reset() { self.addIdleEncoder(encoder, kind) }
     }
 
+    func removeIdleEncoders() { self.idleEncoders = [] }
+
     private func addIdleEncoder(_ encoder: any BodyEncoder, _ kind: EncoderKind) {
         if self.idleEncoders.count == Self.maxIdleEncoders { self.idleEncoders.removeFirst() }
         self.idleEncoders.append((kind, encoder))

@@ -102,9 +102,8 @@ final class FileResponseBody: ResponseBodySource, @unchecked Sendable {
             Self.read(chunk, of: file)
         } then: { bytes in
             self.isWaitingForData = false
-            guard let stream = self.stream, stream.isStillSupplied(by: self), self.send(bytes, to: stream) else {
-                return
-            }
+            guard let stream = self.stream, stream.isStillSupplied(by: self), self.send(bytes ?? nil, to: stream)
+            else { return }
             self.sendMore(to: stream)
         }
     }
@@ -115,10 +114,12 @@ final class FileResponseBody: ResponseBodySource, @unchecked Sendable {
         let file = self.file
         file.diskQueue.run(on: stream.worker.eventLoop) {
             file.prefetch(from: chunk.lowerBound, count: chunk.count)
-        } then: {
+        } then: { result in
             self.isWaitingForData = false
+            guard let stream = self.stream, stream.isStillSupplied(by: self) else { return }
+            guard result != nil else { return stream.abort() }
             self.prefetchedEndOffset = chunk.upperBound
-            self.resumeIfOpen()
+            self.sendMore(to: stream)
         }
     }
 

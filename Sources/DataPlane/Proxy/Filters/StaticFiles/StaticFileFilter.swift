@@ -34,7 +34,7 @@ final class StaticFileFilter: HTTPFilter {
             self.fileServer.diskQueue.run(on: suspended.eventLoop) {
                 Result { () throws(StaticFileError) in try self.fileServer.response(lookup, mayBlock: true) }
             } then: { found in
-                suspended.resume { self.filterResult(of: found, $0, $1) }
+                suspended.resume { self.filterResult(of: found ?? .failure(.wouldBlock), $0, $1) }
             }
         }
     }

@@ -4,3 +4,11 @@
 ///
 /// Call it before the first thread starts. It does nothing in a sanitizer build, which has its own handlers.
 void apus_report_crashes(void);
+
+/// Starts the threads on which tasks, timers and signal handlers run while the process can start no other thread.
+///
+/// It does nothing in a sanitizer build.
+void apus_start_standby_threads(void);
+
+/// Stops the reports of threads that cannot start, which a running node handles itself.
+void apus_end_startup(void);
