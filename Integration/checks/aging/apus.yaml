@@ -50,6 +50,7 @@ listeners:
       - {match: {path: /page.txt}, compression: true, pool: plain}
       - {match: {path: /static.txt}, files: "$work/www"}
       - {match: {path: /ok/keyed}, rate_limit: {requests: 100, key: "$${query:key}"}, pool: plain}
+      - {match: {path: /ok/single}, client_limit: {connections: 1}, pool: plain}
       - {match: {path: /ok/limited}, rate_limit: {requests: 1, per: 1m}, pool: plain}
       - {match: {path: /ok/basic}, basic_auth: {users: {ann: "{PLAIN}secret"}}, pool: plain}
       - {match: {path: /ok/jwt}, jwt: {jwks_url: "http://127.0.0.1:9000/jwks"}, pool: plain}

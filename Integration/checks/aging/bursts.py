@@ -34,6 +34,8 @@ KINDS = [
     Kind("static files", "GET /static.txt", (200,)),
     Kind("rate limit keys", "GET /ok/keyed?key={key}", (200,)),
     Kind("requests over a rate limit", "GET /ok/limited", (200, 429)),
+    Kind("requests under a client limit", "GET /ok/single", (200, 429), divisor=10),
+    Kind("requests that compete for that limit", "GET /ok/single", (200, 429), divisor=10),
     Kind("valid passwords", "GET /ok/basic", (200,), "Authorization: Basic " + base64.b64encode(b"ann:secret").decode()),
     Kind("wrong passwords", "GET /ok/basic", (401,), "Authorization: Basic {password}", divisor=5),
     Kind("valid JWTs", "GET /ok/jwt", (200,), "Authorization: Bearer {token}"),
@@ -95,12 +97,13 @@ def send(node, requests):
 
 def send_kind(deployment, node, kind, count):
     template = "\r\n".join(filter(None, [f"{kind.request} HTTP/1.1", "Host: check.example", kind.header])) + "\r\n\r\n"
-    token, requests = deployment.services.authority.token(), []
+    requests = []
     for _ in range(max(1, count // kind.divisor)):
         key = next(deployment.numbers)
         client = "{client}" in template and deployment.new_client()
-        # Wrong credentials repeat, because a node keeps up to 65,536 results.
-        password = base64.b64encode(b"ann:%02d" % (key % 100)).decode()
+        # Each credential is new, so the heap grows unless expired results are freed.
+        password = base64.b64encode(b"ann:%d" % key).decode()
+        token = "{token}" in template and deployment.services.authority.token(jti=key)
         requests.append(template.format(key=key, client=client, token=token, password=password))
     statuses = send(node, requests)
     good = sum(statuses[status] for status in kind.statuses)

@@ -159,7 +159,7 @@ package final class ProxyServer: Sendable {
     ///   - now: The monotonic clock for backend health.
     ///   - seed: The seed for all of this node's random choices.
     /// - Throws: An error for invalid pool certificates or sticky cookie keys, or for exhausted descriptors. An access
-    ///   log that cannot be opened is retried, and reported by ``AccessLogManager/logWriteProblems()``.
+    ///   log that cannot be opened is retried, and reported by ``AccessLogManager/checkOutputs()``.
     package init(
         configuration: Configuration,
         nodeName: String,
@@ -181,8 +181,8 @@ package final class ProxyServer: Sendable {
         self.listenerResources = NodeWideListenerResources(configuration.node, name: nodeName, oidcSessions: sessions)
         self.authKeyRefresher =
             AuthKeyRefresher(authCache: self.listenerResources.authCache, controlLoop: controlLoop, logger: logger)
-        var (random, counts) = (FastRandomGenerator(seed: seed), LogLossCounters())
-        let accessLog = AccessLog(configuration.log, counts: counts)
+        var (random, counts, memory) = (FastRandomGenerator(seed: seed), LogLossCounters(), AccessLogMemory())
+        let accessLog = AccessLog(configuration.log, counts: counts, memory: memory)
         // Run the steps that can throw first, before starting anything that would need cleanup.
         let keys = try stickyKeyLoader(configuration)
         let secured = try configuration.pools.map { try PoolTLS(for: $0, logger: logger) }
@@ -191,7 +191,7 @@ package final class ProxyServer: Sendable {
         self.spanExporter.setCollector(try self.otlpClientFactory.makeClient(for: configuration))
         let workers = try workerFactory.makeWorkers(accessLog, ErrorResponseWriter(nodeName: nodeName), &random)
         self.workers = workers
-        self.accessLogs = AccessLogManager(accessLog, lossCounters: counts, workers: workers, logger: logger)
+        self.accessLogs = AccessLogManager(accessLog, counts: counts, memory: memory, workers: workers, logger: logger)
         self.failureLogger = FailureLogger(workers: workers, logger: logger)
         self.certificateMonitor = CertificateFileMonitor(workers: workers, logger: logger)
         let environment =
@@ -211,6 +211,8 @@ package final class ProxyServer: Sendable {
             configuration.node,
             workers: workers,
             cache: self.listenerResources.cache,
+            shares: MemoryShares(resources: self.listenerResources, spanExporter: self.spanExporter, workers: workers),
+            logs: self.accessLogs,
             cluster: clusterBridge,
             logger: logger
         )

@@ -39,7 +39,7 @@ package struct SpanQueue: Sendable {
     package var maxQueuedBytes: Int { didSet { self.dropOldestBatchesOverLimit() } }
     /// The span batches awaiting export, oldest first.
     private var batches: [SpanBatch] = []
-    private var queuedBytes = 0
+    package private(set) var queuedBytes: Int = 0
     /// The number of consecutive failed exports.
     private var consecutiveFailures = 0
     private var nextAttemptAt = 0.0

@@ -121,7 +121,7 @@ import Testing
         #expect(listed == [160_000])
     }
 
-    @Test("an unban of release 52edda9d from a fast clock lifts the ban, and offenses count from zero")
+    @Test("an unban stored as a ban without a duration from a fast clock lifts the ban, and offenses count from zero")
     func unbanFromFastClock() throws {
         let node = Member()
         node.reject("192.0.2.1", at: 100, 100)
@@ -156,6 +156,34 @@ import Testing
         #expect(node.banTable.clientBans.takeUnsentRecords().count == (isCommitted ? 3 : 0))
     }
 
+    @Test("at its memory limit, the table lifts no ban, and ended bans make room for new ones")
+    func memoryLimit() {
+        let (node, clients) = (Member(), (0..<2_000).map { "10.0.\($0 / 256).\($0 % 256)" })
+        node.banTable.setMemoryLimits(bans: 300_000, offenses: 1 << 30)
+        for client in clients { node.reject(client, at: 100, 100, 100) }
+        node.banTable.removeExpired(keepingBlocklists: [], now: 101_000)
+        let banned = clients.prefix { node.end(of: $0, at: 101) != nil }.count
+        #expect((800...1_200).contains(banned) && node.banTable.takeSkippedBanCount() == clients.count - banned)
+        let manual = BanSubject(client: IPAddress(v4: 0xC000_0201))
+        _ = node.banTable.setBan(manual, until: 900_000, reason: "", now: 101_000)
+        node.banTable.removeExpired(keepingBlocklists: [], now: 200_000)
+        node.reject("192.0.2.2", at: 200, 200, 200)
+        #expect(node.end(of: "192.0.2.1", at: 201) == 900 && node.end(of: "192.0.2.2", at: 201) == 260)
+    }
+
+    @Test("a small node tracks fewer clients, and keeps the frequent offenders", arguments: [true, false])
+    func offenseLimit(isSmall: Bool) {
+        let node = Member()
+        node.banTable.setMemoryLimits(bans: .max, offenses: isSmall ? 50_000 : 32 << 20)
+        let clients = (0..<1_000).map { "10.0.\($0 / 256).\($0 % 256)" }
+        node.reject("192.0.2.1", at: 100, 100)
+        for client in clients { node.reject(client, at: 100) }
+        node.reject("192.0.2.1", at: 101)
+        for client in clients { node.reject(client, at: 101, 101) }
+        #expect(node.end(of: "192.0.2.1", at: 102) != nil)
+        #expect(isSmall ? node.banTable.createdBanCount <= 100 : node.banTable.createdBanCount == 1_001)
+    }
+
     @Test("a flood of clients uses bounded memory and does not evict a frequent offender")
     func flood() throws {
         var (counts, one) = (BanRuleOffenseCounts(), BanRuleOffenseReport())
@@ -170,7 +198,7 @@ import Testing
             other.subject.low = client
             _ = counts.add(other, by: candidate, lastBanChangeAt: 0, now: 2)
         }
-        #expect(counts.recordCount <= BanRuleOffenseCounts.maxTrackedAndReportedClients.clients)
+        #expect(counts.recordCount <= BanRuleOffenseCounts.maxClients)
         #expect(counts.add(one, by: candidate, lastBanChangeAt: 0, now: 3) != nil)
     }
 }

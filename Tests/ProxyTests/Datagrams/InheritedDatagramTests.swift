@@ -1,3 +1,4 @@
+import Backends
 import Glibc
 import Logging
 import NIOCore
@@ -49,6 +50,33 @@ import Testing
         await second.shutdown()
         try await client.close()
         try await backend.close()
+    }
+
+    @Test func failover_copies_stay_within_their_budget() async throws {
+        let (received, continuation) = AsyncStream.makeStream(of: String.self)
+        let backend = try await self.socket(DatagramRecorder(continuation))
+        let held = Glibc.socket(AF_INET, CInt(SOCK_DGRAM.rawValue), 0)
+        defer { close(held) }
+        let any = try SocketAddress(ipAddress: "127.0.0.1", port: 0)
+        try #require(any.withSockAddr { bind(held, $0, socklen_t($1)) } == 0)
+        let address = try #require(ListeningSocket.boundAddress(of: held))
+        let server = try await self.server(on: held, backend: try #require(backend.localAddress))
+        let budget = try #require(server.workers[0].udpListeners?.failoverBudget)
+        budget.setLimit(4_000)
+        var (clients, datagrams) = ([any Channel](), received.makeAsyncIterator())
+        for _ in 0..<10 {
+            clients.append(try await self.socket(Echo()))
+            let data = ByteBuffer(repeating: 120, count: 1_000)
+            try await clients.last?.writeAndFlush(AddressedEnvelope(remoteAddress: address, data: data))
+            _ = await datagrams.next()
+            _ = await server.pingWorkers()
+        }
+        #expect(budget.bufferedBytes == 3_000)
+        await server.stopAccepting()
+        _ = await server.drain(deadline: .now)
+        await server.shutdown()
+        #expect(budget.bufferedBytes == 0)
+        for channel in clients + [backend] { try await channel.close() }
     }
 
     private func server(on socket: CInt, backend: SocketAddress) async throws -> ProxyServer {

@@ -110,7 +110,9 @@ import Testing
             let limiter = harness.worker.listeners[0].current.settings.concurrencyLimits.connectionLimiter
             for _ in 0..<2 { try self.sendAndLeave(isHTTP2: isHTTP2, harness) }
             while try harness.accept() != nil {}
-            #expect(try sites.request().text.hasPrefix("HTTP/1.1 429 ") && limiter.remainingConnections == 3)
+            let excess = try sites.request()
+            harness.advanceTime(.milliseconds(100))
+            #expect(excess.text.hasPrefix("HTTP/1.1 429 ") && limiter.remainingConnections == 3)
             harness.advanceTime(.seconds(3))
             #expect(harness.inFlight == [0] && limiter.remainingConnections == 5)
         }

@@ -108,7 +108,9 @@ import Testing
         try TwoSites.run(pools: Self.on + ", timeouts: {idle: 1s}", listener: listener) { sites, harness in
             let (client, backend) = try sites.stalledDownload("Content-Length: 2\r\n\r\n")
             sites.send("ab", from: backend)
-            #expect(try sites.request().text.hasPrefix("HTTP/1.1 429 ") && harness.inFlight == [0])
+            let excess = try sites.request()
+            harness.advanceTime(.milliseconds(100))
+            #expect(excess.text.hasPrefix("HTTP/1.1 429 ") && harness.inFlight == [0])
             harness.advanceTime(.seconds(3))
             #expect(client.isClosed && harness.worker.responseBufferUsage.bufferedBytes == 0)
         }

@@ -199,6 +199,15 @@ import Testing
         #expect(slots(node) == 0 && waiting.text.hasPrefix("HTTP/1.1 503") && node.connector.pendingConnects.isEmpty)
     }
 
+    @Test func aLargeNodeHasRoomForTheLargestChunkedBody() throws {
+        let node = try ProxyHarness(web: "pool: main", rest: "node: {max_memory: 16GiB}")
+        defer { node.end() }
+        let budget = node.worker.requestBufferUsage
+        budget.add(1 << 30, to: budget.unrouted)
+        #expect(budget.hasRoom(for: budget.unrouted))
+        budget.add(-1 << 30, to: budget.unrouted)
+    }
+
     @Test(arguments: [(1 << 10, true), (1 << 20, false)])
     func aChunkedBodyWithoutMemoryIs503(memory: Int, isRejected: Bool) throws {
         let node = try ProxyHarness(Self.pool)

@@ -53,7 +53,7 @@ import Testing
         try node.send(room)
         let pool = node.harness.pool
         #expect(
-            Array(pool.shared.queuedDemand.firstRankByBackend(by: <).keys) == [pool.backendList.gossipIDs[0].rawValue]
+            Array(pool.shared.queuedDemand.firstRankByBackend().keys) == [pool.backendList.gossipIDs[0].rawValue]
         )
     }
 

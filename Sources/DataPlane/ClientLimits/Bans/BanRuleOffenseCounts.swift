@@ -47,13 +47,18 @@ struct BanRuleOffenseCounts {
         var sum: Int { self.buckets.reduce(0) { $0 + $1.count } }
     }
 
-    /// The maximum number of clients to track, and the maximum number to report in one cluster message.
-    static let maxTrackedAndReportedClients = (clients: 65_536, unreported: 4_096)
+    static let maxClients: Int = 65_536
+    /// The memory of a client's record and of a rejected credential, with their part of the spare capacity.
+    static let bytesPerClient: Int = 512
+    /// The maximum number of clients to report in one cluster message.
+    private static let maxUnreportedClients: Int = 4_096
     /// The number of time buckets per ban rule window.
     ///
     /// Offenses in the same bucket share a timestamp.
     private static let bucketsPerWindow: UInt64 = 32
 
+    /// The number of clients to track, which is lower on a small node.
+    var capacity: Int = Self.maxClients
     private var records: [Key: Record] = [:]
     private var unreportedOffenses: [Key: BanRuleOffenseReport] = [:]
     /// For each rejected password or token, the time until which resending it does not count as another failed login.
@@ -65,7 +70,7 @@ struct BanRuleOffenseCounts {
     mutating func recordCredentialIfNew(hash credential: Int, of offense: BanRuleOffenseReport, now: UInt64) -> Bool {
         let key = CredentialKey(client: Key(rule: offense.ruleID, subject: offense.subject), credential: credential)
         if let end = self.deduplicationExpiryByCredential[key], end > now { return false }
-        if self.deduplicationExpiryByCredential.count >= Self.maxTrackedAndReportedClients.clients {
+        if self.deduplicationExpiryByCredential.count >= self.capacity {
             self.deduplicationExpiryByCredential.removeAll()
         }
         self.deduplicationExpiryByCredential[key] = now &+ offense.windowMilliseconds
@@ -85,7 +90,7 @@ struct BanRuleOffenseCounts {
         -> BanRuleOffenseTracker?
     {
         let key = Key(rule: offenses.ruleID, subject: offenses.subject)
-        if self.records.count >= Self.maxTrackedAndReportedClients.clients { self.evictLeastOffending(now: now) }
+        if self.records.count >= self.capacity { self.evictLeastOffending(now: now) }
         var record = self.records.removeValue(forKey: key) ?? Record()
         (record.window, record.offender) = (offenses.windowMilliseconds, offender ?? record.offender)
         if since != 0, since != record.lastBanChangeTime { (record.buckets, record.lastBanChangeTime) = ([], since) }
@@ -99,7 +104,7 @@ struct BanRuleOffenseCounts {
         if let offender = record.offender, record.sum >= offender.rule.offenseThreshold { return offender }
         self.records[key] = record
         if offender != nil,
-            self.unreportedOffenses.count < Self.maxTrackedAndReportedClients.unreported
+            self.unreportedOffenses.count < Self.maxUnreportedClients
                 || self.unreportedOffenses[key] != nil
         {
             var report = offenses
@@ -124,6 +129,6 @@ struct BanRuleOffenseCounts {
     private mutating func evictLeastOffending(now: UInt64) {
         self.removeExpired(now: now)
         let sums = self.records.map { (key: $0.key, sum: $0.value.sum) }.sorted { $0.sum > $1.sum }
-        for (key, _) in sums.dropFirst(Self.maxTrackedAndReportedClients.clients / 2) { self.records[key] = nil }
+        for (key, _) in sums.dropFirst(self.capacity / 2) { self.records[key] = nil }
     }
 }

@@ -72,7 +72,7 @@ package struct BanInfo: BinaryPackable, Sendable, Equatable {
     package var reason = ""
     /// The node that created the ban.
     package var createdByNode = ""
-    /// The ban's duration in milliseconds; 0 for an unban, or if written by the older release 52edda9d, which omits it.
+    /// The ban's duration in milliseconds; 0 for an unban, or for a ban that was stored without it.
     package var durationMilliseconds: UInt64 = 0
 
     package init() {}
@@ -110,8 +110,8 @@ extension SharedTableValue {
 
 extension SharedTableEntry {
     fileprivate func isActiveBan(now: UInt64) -> Bool {
-        // The older release 52edda9d stores an unban as a ban that ends at its write time. Exclude those, since they
-        // would look active on a node whose clock is behind.
+        // A table file may hold an unban as a ban without a duration that ends at its write time. Exclude those, since
+        // they would look active on a node whose clock is behind.
         self.validUntil > now && (self.validUntil != self.writtenAt || BanInfo(self).durationMilliseconds > 0)
     }
 }

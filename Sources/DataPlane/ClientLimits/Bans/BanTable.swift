@@ -29,12 +29,22 @@ package final class BanTable: Sendable {
     private let offenseTrackingState = Mutex(OffenseTrackingState())
     private let blocklistsBySource = Mutex<[String: IPBlocklist]>([:])
     private let createdBans = Mutex<(count: Int, unlogged: [SharedTableRecord])>((0, []))
+    /// The memory of the client bans at which rules create no more.
+    private let maxBanBytes: Atomic<Int> = Atomic(.max)
+    private let skippedBans: Atomic<Int> = Atomic(0)
     private let nodeName: String
 
     package init(nodeName: String, seed: UInt64 = .random(in: 1 ... .max)) {
         func makeClientTable() -> SharedTable { SharedTable(entries: 192_000, bytes: 64 << 20, seed: seed) }
         (self.nodeName, self.clientBans, self.provisionalBans) = (nodeName, makeClientTable(), makeClientTable())
         self.networkBans = SharedTable(entries: 16_384, bytes: 8 << 20, seed: seed)
+    }
+
+    /// Limits the bytes of the bans that rules create and of the offense counts; no active ban is lifted for it.
+    package func setMemoryLimits(bans: Int, offenses: Int) {
+        self.maxBanBytes.store(bans, ordering: .relaxed)
+        let clients: Int = min(BanRuleOffenseCounts.maxClients, offenses / BanRuleOffenseCounts.bytesPerClient)
+        self.offenseTrackingState.withLock { $0.offenses.capacity = clients }
     }
 
     /// Whether any ban has ever been recorded.
@@ -224,6 +234,10 @@ package final class BanTable: Sendable {
         let previous = value?.latest
         let since = previous?.inlineValue == 0 ? previous?.writtenAt ?? 0 : 0
         guard let offender = state.offenses.add(offenses, by: tracker, lastBanChangeAt: since, now: now) else { return }
+        guard previous != nil || self.hasRoomForBan else {
+            self.skippedBans.add(1, ordering: .relaxed)
+            return
+        }
         let level =
             min(
                 32,
@@ -258,6 +272,13 @@ package final class BanTable: Sendable {
         }
     }
 
+    private var hasRoomForBan: Bool {
+        self.clientBans.memoryBytes + self.provisionalBans.memoryBytes < self.maxBanBytes.load(ordering: .relaxed)
+    }
+
+    /// Returns the number of bans that rules could not create since the last call, for lack of memory.
+    package func takeSkippedBanCount() -> Int { self.skippedBans.exchange(0, ordering: .relaxed) }
+
     /// Removes and returns the local offenses not yet reported to other members.
     package func takeUnreportedOffenses() -> [BanRuleOffenseReport] {
         self.offenseTrackingState.withLock { state in
@@ -277,10 +298,12 @@ package final class BanTable: Sendable {
     /// The number of bans created by rules on this node.
     package var createdBanCount: Int { self.createdBans.withLock { $0.count } }
 
-    /// Removes expired offenses, and blocklists that are not in `sources`.
+    /// Removes expired offenses, ended bans that crowd the table, and blocklists that are not in `sources`.
     package func removeExpired(keepingBlocklists sources: [IPBlocklistSource], now: UInt64) {
         self.offenseTrackingState.withLock { $0.offenses.removeExpired(now: now) }
         self.provisionalBans.removeExpired(now: now)
+        // An ended ban only lengthens the client's next one, so it makes room for new bans.
+        self.clientBans.evictAutomaticEntries(beyond: self.maxBanBytes.load(ordering: .relaxed) / 4 * 3, endingBy: now)
         self.blocklistsBySource.withLock { blocklists in
             for (location, list) in blocklists
             where list.entryCount > 0 && !sources.contains(where: { $0.location == location }) {

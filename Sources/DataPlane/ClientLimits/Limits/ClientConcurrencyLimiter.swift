@@ -47,12 +47,27 @@ package final class ClientConcurrencyLimiter: Sendable {
 
     private func admit(clientHash: UInt64, address: IPAddress?) -> ClientLimitCheckResult {
         guard self.exemptAddresses.isEmpty || !self.exemptAddresses.contains(address) else { return .unlimited }
-        let key = WeightedSplit.remixHashKey(clientHash ^ self.hashSeed)
+        let key = self.counterKey(for: clientHash)
         guard self.connectionCounts.tryAcquire(key, limit: self.maxConcurrentPerClient) else {
             return .rejected(.clientLimit)
         }
         return .counted(ClientConnectionSlot(clientHash: key, in: self.connectionCounts))
     }
+
+    /// Returns the queue of a request's client; nil if the request has no key.
+    package func queue(for request: RequestView) -> ClientSlotQueue? {
+        self.keyExtractor.keyHash(of: request).map(self.queue(clientHash:))
+    }
+
+    fileprivate func queue(clientHash: UInt64) -> ClientSlotQueue {
+        ClientSlotQueue(
+            clientHash: self.counterKey(for: clientHash),
+            limit: self.maxConcurrentPerClient,
+            counts: self.connectionCounts
+        )
+    }
+
+    private func counterKey(for clientHash: UInt64) -> UInt64 { WeightedSplit.remixHashKey(clientHash ^ self.hashSeed) }
 }
 
 /// The limits on each client of a listener with `protocol: tcp` or `udp`.
@@ -82,5 +97,10 @@ package final class L4ClientLimits: Sendable {
             return .rejected(.rateLimited)
         }
         return self.clientLimiter?.admit(address) ?? .unlimited
+    }
+
+    /// Returns a client's queue; nil without a `client_limit`.
+    package func queue(for address: IPAddress?) -> ClientSlotQueue? {
+        self.clientLimiter.map { $0.queue(clientHash: $0.keyExtractor.keyHash(of: address)) }
     }
 }

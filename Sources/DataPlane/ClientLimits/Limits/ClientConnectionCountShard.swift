@@ -52,6 +52,8 @@ struct ClientConnectionCountShard: Sendable {
     ///
     /// A client that no longer needs reporting stays listed until reports are next collected.
     private var reportedClientKeys: [UInt64] = []
+    /// The connections that wait for a slot, oldest first.
+    private var waitersByClient: [UInt64: [ClientSlotQueue.Waiter]] = [:]
 
     var clientCount: Int { self.clientsByHash.count }
 
@@ -84,6 +86,34 @@ struct ClientConnectionCountShard: Sendable {
     private mutating func startReportingIfNeeded(forClient key: UInt64, clusterSize: Int) {
         guard let index = self.clientsByHash.index(forKey: key) else { return }
         if self.clientsByHash.values[index].startReportingIfNeeded(clusterSize) { self.reportedClientKeys.append(key) }
+    }
+
+    // MARK: Waiting
+
+    /// Adds a waiter, unless the client has as many as its limit.
+    mutating func enqueue(_ waiter: ClientSlotQueue.Waiter, forClient key: UInt64) -> Bool {
+        guard self.waitersByClient[key]?.count ?? 0 < waiter.limit else { return false }
+        self.waitersByClient[key, default: []].append(waiter)
+        return true
+    }
+
+    /// Removes a waiter, and returns whether it was still waiting.
+    mutating func dequeue(_ waiter: ClientSlotQueue.Waiter, forClient key: UInt64) -> Bool {
+        guard let index = self.waitersByClient[key]?.firstIndex(where: { $0 === waiter }) else { return false }
+        self.waitersByClient[key]?.remove(at: index)
+        if self.waitersByClient[key]?.isEmpty == true { self.waitersByClient[key] = nil }
+        return true
+    }
+
+    /// Counts a connection for each of the client's waiters that now fits, and returns those waiters.
+    mutating func admitWaiters(ofClient key: UInt64, clusterSize: Int) -> [ClientSlotQueue.Waiter] {
+        var admitted: [ClientSlotQueue.Waiter] = []
+        while let waiter = self.waitersByClient[key]?.first,
+            self.tryAcquire(key, limit: waiter.limit, clusterSize: clusterSize), self.dequeue(waiter, forClient: key)
+        {
+            admitted.append(waiter)
+        }
+        return admitted
     }
 
     // MARK: Other nodes

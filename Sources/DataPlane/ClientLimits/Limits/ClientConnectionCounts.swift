@@ -54,7 +54,20 @@ package final class ClientConnectionCounts: Sendable {
     }
 
     /// Decrements a client's connection count.
-    func release(_ clientHash: UInt64) { self.shard(forClient: clientHash).clients.withLock { $0.release(clientHash) } }
+    func release(_ clientHash: UInt64) { self.update(clientHash) { $0.release(clientHash) } }
+
+    /// Changes a client's state, and gives the slots that are free afterwards to its waiters.
+    func update<Result: Sendable>(_ clientHash: UInt64, _ change: (inout ClientConnectionCountShard) -> Result)
+        -> Result
+    {
+        let nodeCount: Int = self.clusterSize.load(ordering: .relaxed)
+        let (result, admitted): (Result, [ClientSlotQueue.Waiter]) = self.shard(forClient: clientHash).clients.withLock
+        {
+            (change(&$0), $0.admitWaiters(ofClient: clientHash, clusterSize: nodeCount))
+        }
+        for waiter in admitted { waiter.onSlot(ClientConnectionSlot(clientHash: clientHash, in: self)) }
+        return result
+    }
 
     var clientCount: Int { self.shards.reduce(0) { $0 + $1.clients.withLock { $0.clientCount } } }
 
@@ -109,9 +122,7 @@ package final class ClientConnectionCounts: Sendable {
 
     private func replaceRemoteReport(_ old: Report?, with new: Report?, forClient key: UInt64) {
         let nodeCount = self.clusterSize.load(ordering: .relaxed)
-        self.shard(forClient: key).clients.withLock {
-            $0.replaceRemoteReport(old, with: new, forClient: key, clusterSize: nodeCount)
-        }
+        self.update(key) { $0.replaceRemoteReport(old, with: new, forClient: key, clusterSize: nodeCount) }
     }
 }
 
@@ -119,7 +130,7 @@ package final class ClientConnectionCounts: Sendable {
 ///
 /// It must be released exactly once.
 package struct ClientConnectionSlot: Sendable {
-    private let clientHash: UInt64
+    package let clientHash: UInt64
     private let counts: ClientConnectionCounts
 
     init(clientHash: UInt64, in counts: ClientConnectionCounts) {

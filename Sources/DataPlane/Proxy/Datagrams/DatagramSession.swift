@@ -36,7 +36,12 @@ final class DatagramSession: SocketEventSource {
     var triedBackends = TriedBackends()
     var stickySession: SessionAffinity?
     /// The client's first datagram, buffered for failover until a response arrives.
-    var firstDatagramForFailover: [UInt8]?
+    private(set) var firstDatagramForFailover: [UInt8]? {
+        didSet {
+            let change: Int = Self.charge(self.firstDatagramForFailover?.count) - Self.charge(oldValue?.count)
+            if change != 0 { self.listener.udpListeners.failoverBudget.add(change) }
+        }
+    }
     /// The datagrams buffered while the session waits for quota under a cluster-wide connection limit.
     var pendingDatagrams: PendingDatagramQueue?
     /// When the session must stop using a backend address that was removed from DNS, or `UInt64.max` for never.
@@ -103,7 +108,7 @@ final class DatagramSession: SocketEventSource {
         }
         if self.stateTracker.responseCount == 0, self.firstDatagramForFailover == nil,
             sizes.byteCount <= Self.maxRetryDatagramBytes,
-            sizes.datagramCount == 1
+            sizes.datagramCount == 1, self.hasRoomForFailover(bytes: sizes.byteCount)
         {
             self.firstDatagramForFailover = Array(batch.payload(batchSlot, sizes))
         }
@@ -128,6 +133,15 @@ final class DatagramSession: SocketEventSource {
             self.handleBackendRefused(errno: code, now: now)
         case .failure: if events.contains(.socketError) { DatagramSocket.discardQueuedError(of: self.backendSocket) }
         }
+    }
+
+    /// The bytes to count for a failover copy; a small one costs less than its session, and is free.
+    private static func charge(_ size: Int?) -> Int { size.map { $0 > 256 ? $0 : 0 } ?? 0 }
+
+    private func hasRoomForFailover(bytes: Int) -> Bool {
+        if Self.charge(bytes) == 0 { return true }
+        let budget: BufferBudget = self.listener.udpListeners.failoverBudget
+        return budget.hasOptionalRoom(for: budget.unrouted)
     }
 
     private func forwardToClient(batchSlots: Range<Int>, now: UInt64) {
@@ -163,6 +177,7 @@ final class DatagramSession: SocketEventSource {
     func end(_ reason: UDPSessionEndReason, now: UInt64) {
         guard !self.isEnded else { return }
         self.isEnded = true
+        self.firstDatagramForFailover = nil
         self.discardPendingDatagrams()
         self.releaseBackend(now: now)
         self.stickySession = nil

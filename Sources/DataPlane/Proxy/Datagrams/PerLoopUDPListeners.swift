@@ -10,6 +10,8 @@ import NIOCore
 final class PerLoopUDPListeners {
     let loop: EpollEventLoop
     let batch: DatagramBatch
+    /// The datagrams that the sessions of all event loops keep for failover, which are ``OptionalMemory``.
+    var failoverBudget: BufferBudget = BufferBudget()
     private var listeners: [DatagramListener] = []
     /// This loop's HTTP/3 endpoints.
     private var quicEndpoints: [QUICEndpoint] = []

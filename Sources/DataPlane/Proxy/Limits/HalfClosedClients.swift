@@ -5,8 +5,8 @@ import Routing
 
 /// The clients that have closed their side of the connection during an exchange, oldest first.
 ///
-/// TCP does not say whether such a client has left or still waits. So it is served, but gives way when the node or its
-/// listener would otherwise reject someone. Shared by all event loops; a lock guards the links.
+/// TCP does not say whether such a client has left or still waits. So it is served, but gives way when the node, its
+/// listener or a `client_limit` would otherwise reject someone. Shared by all event loops; a lock guards the links.
 final class HalfClosedClients: @unchecked Sendable {
     final class Entry: @unchecked Sendable {
         fileprivate let list: HalfClosedClients
@@ -15,6 +15,8 @@ final class HalfClosedClients: @unchecked Sendable {
         fileprivate var client: ClientConnection?
         fileprivate var next: Entry?
         fileprivate var previous: Entry?
+        /// The client hashes of the `client_limit` slots that the exchange gives up on demand.
+        fileprivate var clientHashes: [UInt64] = []
 
         fileprivate init(_ client: ClientConnection, in list: HalfClosedClients) {
             (self.list, self.eventLoop, self.client) = (list, client.worker.eventLoop, client)
@@ -52,6 +54,7 @@ final class HalfClosedClients: @unchecked Sendable {
     private let lock: NIOLock = NIOLock()
     private var first: Entry?
     private var last: Entry?
+    private var entriesByClient: [UInt64: [ObjectIdentifier: Entry]] = [:]
 
     var isEmpty: Bool { self.lock.withLock { self.first == nil } }
 
@@ -62,30 +65,40 @@ final class HalfClosedClients: @unchecked Sendable {
         let limits: ListenerConcurrencyLimits = exchange.snapshot.settings.concurrencyLimits
         let entry: Entry = limits.halfClosedClients.append(exchange.connection)
         entry.watch(limits.connectionLimiter)
+        // A client's next request must not cancel one that changes something.
+        let hashes: [UInt64] =
+            exchange.method.isSafe ? exchange.filterStates.activeStates.flatMap(\.clientLimitHashes) : []
         extras.halfClosedEntries = [
-            entry, exchange.worker.clients.capacity.halfClosedClients.append(exchange.connection),
+            entry, exchange.worker.clients.capacity.halfClosedClients.append(exchange.connection, holding: hashes),
         ]
     }
 
     /// Tells the oldest client's event loop to disconnect it, and returns false if there is none.
     ///
     /// The caller may take the client's slot at once, which exceeds the limit until that loop has run.
-    func evictOldest() -> Bool {
-        let oldest: Entry? = self.lock.withLock {
-            guard let entry = self.first else { return nil }
+    func evictOldest() -> Bool { self.evict { self.first } }
+
+    /// Disconnects one client that holds a `client_limit` slot with this hash, if there is one.
+    func evictOne(holding clientHash: UInt64) { _ = self.evict { self.entriesByClient[clientHash]?.values.first } }
+
+    private func evict(_ choose: () -> Entry?) -> Bool {
+        let chosen: Entry? = self.lock.withLock {
+            guard let entry = choose() else { return nil }
             self.unlink(entry)
             return entry
         }
-        guard let oldest else { return false }
-        oldest.eventLoop.execute { oldest.disconnect() }
+        guard let chosen else { return false }
+        chosen.eventLoop.execute { chosen.disconnect() }
         return true
     }
 
     func evictAll() { while self.evictOldest() {} }
 
-    private func append(_ client: ClientConnection) -> Entry {
+    private func append(_ client: ClientConnection, holding clientHashes: [UInt64] = []) -> Entry {
         let entry: Entry = Entry(client, in: self)
         self.lock.withLock {
+            entry.clientHashes = clientHashes
+            for hash in clientHashes { self.entriesByClient[hash, default: [:]][ObjectIdentifier(entry)] = entry }
             entry.previous = self.last
             if let last = self.last { last.next = entry } else { self.first = entry }
             self.last = entry
@@ -94,6 +107,10 @@ final class HalfClosedClients: @unchecked Sendable {
     }
 
     private func unlink(_ entry: Entry) {
+        while let hash = entry.clientHashes.popLast() {
+            self.entriesByClient[hash]?[ObjectIdentifier(entry)] = nil
+            if self.entriesByClient[hash]?.isEmpty == true { self.entriesByClient[hash] = nil }
+        }
         let (previous, next): (Entry?, Entry?) = (entry.previous.take(), entry.next.take())
         previous?.next = next
         next?.previous = previous

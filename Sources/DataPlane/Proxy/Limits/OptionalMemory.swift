@@ -23,6 +23,16 @@ final class OptionalMemory: Sendable {
         self.uses.withLock { $0.append(Use(budget: budget, reclaim: reclaim)) }
     }
 
+    /// Adds a use that frees many small blocks, which the allocator would not return to the OS by itself.
+    func registerCache(_ budget: BufferBudget, reclaim: @escaping Reclaim) {
+        self.register(budget) { worker in
+            let before: Int = budget.bufferedBytes
+            reclaim(worker)
+            // Otherwise the next measurement would find the same shortage, until the cache is empty.
+            if before - budget.bufferedBytes >= 1 << 20 { HeapTrimmer.trim() }
+        }
+    }
+
     /// Renews the grants from a measurement, in which `usedBytes` includes the optional memory.
     func update(usedBytes: Int, limit: Int) -> MemoryUsage {
         self.uses.withLock { uses in

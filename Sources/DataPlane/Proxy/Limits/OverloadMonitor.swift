@@ -1,8 +1,10 @@
 import ApusConfiguration
 import Backends
 import Base
+import Caching
 import EventLoops
 import Logging
+import Logs
 import Multiplexing
 import NIOConcurrencyHelpers
 import NIOCore
@@ -14,7 +16,6 @@ package final class OverloadMonitor: Sendable {
     private static let reservedDescriptors = 16
     private static let reservedDescriptorsPerLoop = 4
     private static let maxIdleConnections: Int = 65_536
-    private static let maxRequestBufferBytesPerLoop: Int = 128 << 20
     /// The idle timeout in nanoseconds for client connections while the node is at its connection limit.
     private static let idleTimeoutAtConnectionLimit: UInt64 = 5_000_000_000
 
@@ -43,6 +44,8 @@ package final class OverloadMonitor: Sendable {
     private let clusterBridge: DataPlaneClusterBridge
     private let workers: [Worker]
     private let cache: ResponseCache
+    private let shares: MemoryShares
+    private let logMemory: AccessLogMemory
     private let activity: ActivityFilter = ActivityFilter()
     private let logger: Logger
 
@@ -51,11 +54,13 @@ package final class OverloadMonitor: Sendable {
         _ node: Configuration.NodeSettings,
         workers: [Worker],
         cache: ResponseCache,
+        shares: MemoryShares,
+        logs: AccessLogManager,
         cluster: DataPlaneClusterBridge,
         logger: Logger
     ) {
         (self.workers, self.cache, self.clusterBridge, self.logger) = (workers, cache, cluster, logger)
-        self.memoryGuard = MemoryGuard(logger: logger)
+        (self.memoryGuard, self.shares, self.logMemory) = (MemoryGuard(logger: logger), shares, logs.memory)
         let capacity = Self.initialCapacity(node, eventLoopCount: workers.count)
         let connectionCounter = NonBlockingSemaphore(limit: capacity.connectionLimit.currentLimit)
         (self.connectionCapacity, self.connectionSemaphore) = (NIOLockedValueBox(capacity), connectionCounter)
@@ -77,7 +82,9 @@ package final class OverloadMonitor: Sendable {
             self.optionalMemory.register(worker.responseBufferUsage)
             self.optionalMemory.register(worker.replayBufferUsage) { RequestReplay.reclaim(on: $0) }
         }
-        self.optionalMemory.register(cache.budget) { _ in cache.reclaim() }
+        self.optionalMemory.registerCache(logs.memory.budget) { [weak logs] _ in logs?.reclaim() }
+        shares.register(with: self.optionalMemory)
+        self.optionalMemory.registerCache(cache.budget) { _ in cache.store.shrink() }
         _ = self.applyMemoryLimit(node.maxMemoryBytes ?? ProcessLimits.memoryLimit.bytes)
     }
 
@@ -85,14 +92,19 @@ package final class OverloadMonitor: Sendable {
     private func applyMemoryLimit(_ bytes: Int) -> MemoryUsage {
         self.memoryGuard.setLimit(bytes)
         self.cache.setMemoryLimit(bytes)
+        self.logMemory.setMemoryLimit(bytes)
+        NodeLog.shared.setMemoryLimit(bytes)
         self.socketBufferBudget.renew(bytes: ProcessLimits.socketBufferRoom)
         if let worker = self.workers.first {
-            worker.requestBufferUsage.setLimit(min(bytes / 8, Self.maxRequestBufferBytesPerLoop * self.workers.count))
+            worker.requestBufferUsage.setLimit(bytes / 8)
             worker.responseBufferUsage.setLimit(bytes / 4)
             worker.replayBufferUsage.setLimit(bytes / 8)
             worker.stickyKeys.store.setMemoryLimit(bytes / 8)
         }
-        return self.optionalMemory.update(usedBytes: ProcessLimits.anonymousMemoryBytes ?? 0, limit: bytes)
+        let used: Int = ProcessLimits.anonymousMemoryBytes ?? 0
+        let usage: MemoryUsage = self.optionalMemory.update(usedBytes: used, limit: bytes)
+        self.shares.update(usage)
+        return usage
     }
 
     /// Returns the initial capacity: half the descriptors, since each client may also need a backend connection.

@@ -228,6 +228,7 @@ extension TCPProxyStream {
         self.clientHelloHandler = nil
         self.worker.tcpStreams.remove(self)
         self.worker.clients.capacity.connectionSemaphore.release()
+        self.clientSlotWait.take()?.cancel()
         self.clientLimitSlot?.release()
         if self.countsAsInFlight { self.worker.inFlightCount -= 1 }
         if let reason = self.stats.failureReason {

@@ -144,7 +144,11 @@ extension TCPProxyStream {
             self.setDeadline(.preamble, now: now, after: self.snapshot.settings.tlsHandshakeLimits.timeout)
         case nil:
             self.stateMachine.preambleCompleted()
-            self.findBackend(now: now)
+            if self.clientSlotWait == nil {
+                self.findBackend(now: now)
+            } else {
+                self.worker.timers.clearDeadline(self)
+            }
         }
     }
 
@@ -261,6 +265,8 @@ extension TCPProxyStream: TLSHandshakeDelegate {
 /// Per-client limits.
 extension TCPProxyStream {
     /// Checks bans and limits against the real client address, and resets the connection if they reject it.
+    ///
+    /// Returns whether the preamble continues now.
     private func admitClient(now: UInt64) -> Bool {
         if self.proxyHeader != nil,
             self.snapshot.settings.banEnforcer?.rejectsConnection(self.clientInfo.address) == true
@@ -279,14 +285,39 @@ extension TCPProxyStream {
             self.clientLimitSlot = connection
             return true
         case .rejected(let reason):
-            self.listener.metrics.errorsByReason[Int(reason.rawValue)] &+= 1
-            self.worker.rejectedClients.addRejection(
-                reason,
-                from: self.clientInfo.address,
-                onListener: self.listener.name
-            )
-            self.end(nil)
+            if reason == .clientLimit, let queue = limits.queue(for: self.clientInfo.address),
+                let wait = ClientSlotWait(in: queue, for: ClientSlotWait.connectionTimeout, on: self.worker.eventLoop)
+            {
+                wait.completion = self.clientSlotWaitEnded
+                self.clientSlotWait = wait
+                return !self.isPreambleDeferred
+            }
+            self.rejectClient(reason)
             return false
         }
+    }
+
+    /// Whether nothing is read until the client has a slot, so that excess connections cost no TLS handshake.
+    ///
+    /// After a PROXY header, the following bytes have been read too, so only the backend connection is deferred.
+    var isPreambleDeferred: Bool { self.clientSlotWait != nil && self.proxyHeader == nil }
+
+    private func clientSlotWaitEnded(with slot: ClientConnectionSlot?) {
+        let wasDeferred: Bool = self.isPreambleDeferred
+        (self.clientSlotWait, self.clientLimitSlot) = (nil, slot)
+        guard self.stateMachine.phase != .finished else { return }
+        guard slot != nil else { return self.rejectClient(.clientLimit) }
+        if wasDeferred {
+            self.awaitNextPreambleStep(now: self.worker.now)
+            self.clientSide?.readMore()
+        } else if self.stateMachine.phase == .pickingBackend {
+            self.findBackend(now: self.worker.now)
+        }
+    }
+
+    private func rejectClient(_ reason: LocalResponseReason) {
+        self.listener.metrics.errorsByReason[Int(reason.rawValue)] &+= 1
+        self.worker.rejectedClients.addRejection(reason, from: self.clientInfo.address, onListener: self.listener.name)
+        self.end(nil)
     }
 }

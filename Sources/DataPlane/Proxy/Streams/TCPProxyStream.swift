@@ -55,6 +55,8 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     var clientInfo = EffectiveClientInfo()
     /// The slot that counts this TCP stream against the listener's per-client limit (`client_limit`), if one is set.
     var clientLimitSlot: ClientConnectionSlot?
+    /// Set while the stream waits for that slot.
+    var clientSlotWait: ClientSlotWait?
     /// The client's PROXY header; nil without one.
     var proxyHeader: ProxyProtocolHeader?
     /// The client bytes buffered until the backend connects.
@@ -125,7 +127,8 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     /// The client's payload stays in the kernel until a backend is connected.
     func shouldRead(from side: TCPStreamStateMachine.Side) -> Bool {
         switch self.stateMachine.phase {
-        case .readingPreamble, .open, .finished: true
+        case .readingPreamble: !self.isPreambleDeferred
+        case .open, .finished: true
         case .pickingBackend, .connecting: side == .backend
         }
     }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Backends
 import Logging
 import NIOConcurrencyHelpers
 import Tracing
@@ -28,6 +29,11 @@ final class SpanExporter: Sendable {
     private static let minLogIntervals = (change: Duration.seconds(10), loss: Duration.seconds(60))
     private static let shutdownTimeout = Duration.seconds(3)
 
+    /// The size of the queue that needs no grant, so that a working collector gets its spans while memory is short.
+    static let minQueuedBytes: Int = 1 << 20
+
+    /// The queued spans, which are ``OptionalMemory``.
+    let budget: BufferBudget = BufferBudget()
     private let state = NIOLockedValueBox(State())
     private let startTime = ContinuousClock.now
     private let logger: Logger
@@ -41,16 +47,28 @@ final class SpanExporter: Sendable {
     ///
     /// If it is nil, queued spans still go to the previous one.
     func setCollector(_ collector: OTLPClient?) {
-        self.state.withLockedValue { state in
+        self.update { state in
             state.isTracingDisabled = collector == nil
             guard let collector else { return }
             state.collector = collector
-            state.queue.maxQueuedBytes = collector.settings.maxQueuedBytes
             state.queue.resetBackoff()
         }
     }
 
-    func enqueue(_ batch: SpanBatch) { self.state.withLockedValue { $0.queue.add(batch) } }
+    func enqueue(_ batch: SpanBatch) { self.update { $0.queue.add(batch) } }
+
+    /// Drops the oldest spans until the rest fit the node's memory.
+    func reclaim() { self.update { _ in } }
+
+    /// Changes the queue within its configured size and its grant, and counts the difference.
+    private func update<Result>(_ change: (inout State) -> Result) -> Result {
+        self.state.withLockedValue { state in
+            let grant: Int = max(Self.minQueuedBytes, self.budget.bufferedBytes + self.budget.unusedGrant)
+            state.queue.maxQueuedBytes = min(state.collector?.settings.maxQueuedBytes ?? 0, grant)
+            defer { self.budget.add(state.queue.queuedBytes - self.budget.bufferedBytes) }
+            return change(&state)
+        }
+    }
 
     /// Starts a background export unless one is running.
     func exportPending() {
@@ -70,7 +88,7 @@ final class SpanExporter: Sendable {
     func finish() async {
         let end = ContinuousClock.now + Self.shutdownTimeout
         while .now < end, await self.sendNextExportRequest(now: .infinity, timeout: end - .now) {}
-        self.state.withLockedValue { $0.queue.dropAll() }
+        self.update { $0.queue.dropAll() }
         self.logStatus(isShuttingDown: true)
     }
 
@@ -80,12 +98,12 @@ final class SpanExporter: Sendable {
     ///
     /// Returns false if no spans are due or the export must be retried.
     private func sendNextExportRequest(now: Double, timeout: Duration) async -> Bool {
-        let next = self.state.withLockedValue { state in
+        let next = self.update { state in
             state.collector.map { ($0, state.queue.takeBatchesForExport(now: now)) }
         }
         guard let (collector, message) = next, !message.isEmpty else { return false }
         let (outcome, errorMessage) = await collector.send(message, timeout: timeout)
-        return self.state.withLockedValue { state in
+        return self.update { state in
             state.queue.recordExportResult(message, outcome, now: self.elapsedSeconds)
             state.lastError = errorMessage
             guard case .retryable = outcome else { return true }

@@ -106,7 +106,9 @@ import Testing
             listener: status == 503 ? "max_requests: 1" : ""
         ) { $0.listeners[0].trustedProxies = [] }
         let backend = try cancelEdit(at: site)
-        #expect(try site.send(to: "POST /save").text.hasPrefix("HTTP/1.1 \(status)"))
+        let excess = try site.send(to: "POST /save")
+        site.harness.advanceTime(.milliseconds(100))
+        #expect(excess.text.hasPrefix("HTTP/1.1 \(status)"))
         if responds { backend.send("HTTP/1.1 204 X\r\n\r\n") } else { site.harness.advanceTime(.seconds(11)) }
         site.harness.settle()
         #expect(try site.send(to: "POST /save").text.isEmpty && site.fetches == 1)

@@ -63,7 +63,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("max_requests: 2, pool: main", 503), ("routes: {pool: main, client_limit: {connections: 2}}", 429),
+        // One request has the client's slot, and one waits for it.
+        ("max_requests: 2, pool: main", 503), ("routes: {pool: main, client_limit: {connections: 1}}", 429),
     ])
     func waiting_requests_count_as_active(web: String, status: Int) throws {
         let harness = try ProxyHarness(web: "rate_limit: {requests: 10, max_delay: 1s}, \(web)")
@@ -74,8 +75,8 @@ import Testing
     }
 
     @Test(arguments: [
-        "max_requests: 2, pool: main", "client_limit: {connections: 2}, pool: main",
-        "routes: {pool: main, client_limit: {connections: 2}}",
+        "max_requests: 2, pool: main", "client_limit: {connections: 1}, pool: main",
+        "routes: {pool: main, client_limit: {connections: 1}}",
         "routes: {pool: main, rate_limit: {requests: 5, burst: 3}}",
     ])
     func rejected_requests_delay_no_other(web: String) throws {

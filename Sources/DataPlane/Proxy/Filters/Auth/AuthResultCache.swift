@@ -7,7 +7,6 @@ import HTTPClient
 import HTTPWire
 import NIOConcurrencyHelpers
 import NIOCore
-import NIOPosix
 
 /// Caches password and token verification results across event loops and reloads.
 ///
@@ -15,14 +14,18 @@ import NIOPosix
 /// the same password share one check. Clients are served round-robin, so a brute-force attack does not delay other
 /// clients. Only HMACs of the credentials are stored.
 final class AuthResultCache: Sendable {
-    private enum Entry {
-        case cached(PresentedCredential.VerificationResult, until: UInt64)
-        /// Verification is in progress, and these callbacks wait for the result.
-        case pending([@Sendable (PresentedCredential.VerificationResult?) -> Void])
+    /// A request that waits for a verification.
+    private struct Waiter {
+        let bytes: Int
+        let completion: @Sendable (PresentedCredential.VerificationResult?) -> Void
     }
 
     private struct State {
-        var entries: [[UInt8]: Entry] = [:]
+        /// The waiters of each verification in progress, by cache key.
+        var waiters: [[UInt8]: [Waiter]] = [:]
+        /// The memory of all waiters, which stay even if their clients have left.
+        var waitingBytes: Int = 0
+        var maxWaitingBytes: Int = .max
         var pendingCount = 0
         /// Credentials awaiting verification, queued by client address.
         var verificationQueue = FairQueue<IPAddress?, PresentedCredential>(
@@ -47,20 +50,25 @@ final class AuthResultCache: Sendable {
     /// With more, clients would time out before their turn.
     private static let maxPendingVerifications = 4_096
     private static let maxPendingPerClient = 32
-    private static let maxEntries = 65_536
+    /// The size above which a request head is unusual.
+    private static let largeHeadBytes: Int = 4_096
     /// The threads that verify credentials.
-    ///
-    /// They are never stopped, so every request gets its result until the process exits.
-    private static let threadPool: NIOThreadPool = {
-        let threadPool = NIOThreadPool(numberOfThreads: max(1, ProcessLimits.usableCoreCount / 2))
-        threadPool.start()
-        return threadPool
-    }()
+    private static let threads: BlockingQueue = BlockingQueue(
+        maxThreads: max(1, ProcessLimits.usableCoreCount / 2),
+        keepsThread: true
+    )
 
     private let hmac = HMACSHA256(
         key: SymmetricKey(data: (0..<SHA256.byteCount).map { _ in UInt8.random(in: .min ... .max) })
     )
     private let state = NIOLockedValueBox(State())
+    let results: CredentialCache<[UInt8], PresentedCredential.VerificationResult> = CredentialCache()
+
+    /// Limits the bytes of the cached results, and those of the requests that wait for a result.
+    func setMemoryLimits(results: Int, waiting: Int) {
+        self.results.setLimit(results)
+        self.state.withLockedValue { $0.maxWaitingBytes = waiting }
+    }
 
     /// Returns the key under which a credential is cached: an HMAC of the byte strings with a random per-process
     /// secret.
@@ -75,50 +83,53 @@ final class AuthResultCache: Sendable {
     ///
     /// `now` is monotonic time in nanoseconds.
     func cachedResult(of credential: PresentedCredential, now: UInt64) -> PresentedCredential.VerificationResult? {
-        self.state.withLockedValue { state in
-            if case .cached(let result, let until)? = state.entries[credential.cacheKey], now < until {
-                result
-            } else {
-                nil
-            }
-        }
+        self.results[credential.cacheKey].flatMap { now < $0.expiry ? $0.value : nil }
     }
 
     /// Verifies a credential, or joins a verification of the same credential that is in progress.
     ///
-    /// `now` is monotonic time in nanoseconds. `completion` is called on any thread, with nil if the queue is full.
+    /// `now` is monotonic time in nanoseconds. `completion` is called on any thread, with nil if the queue is full
+    /// or no thread can be started.
     func verify(
         _ credential: PresentedCredential,
         of client: IPAddress?,
+        headBytes: Int,
         now: UInt64,
         completion: @escaping @Sendable (PresentedCredential.VerificationResult?) -> Void
     ) {
         enum Step { case complete(PresentedCredential.VerificationResult?), wait, verify }
+        // A waiter holds a copy of its head, the credential from it, and its exchange.
+        let waiter: Waiter = Waiter(bytes: 2 * headBytes + 2_048, completion: completion)
         let step = self.state.withLockedValue { state -> Step in
-            switch state.entries[credential.cacheKey] {
-            case .cached(let result, let until)? where now < until: return .complete(result)
-            case .pending(let others)?:
-                state.entries[credential.cacheKey] = .pending(others + [completion])
-                return .wait
-            case .cached?, nil:
+            if let result = self.cachedResult(of: credential, now: now) { return .complete(result) }
+            let isNew: Bool = state.waiters[credential.cacheKey] == nil
+            // A few clients could fill the room with repeated or large requests, so those get only half of it.
+            let room: Int = state.maxWaitingBytes / (isNew && headBytes <= Self.largeHeadBytes ? 1 : 2)
+            guard state.waitingBytes + waiter.bytes <= room else { return .complete(nil) }
+            if isNew {
                 guard state.pendingCount < Self.maxPendingVerifications,
                     state.verificationQueue.tryEnqueue(credential, for: client)
                 else {
                     return .complete(nil)
                 }
-                if state.entries.count >= Self.maxEntries { Self.evictResults(in: &state, now: now) }
                 state.pendingCount += 1
-                state.entries[credential.cacheKey] = .pending([completion])
-                return .verify
             }
+            state.waiters[credential.cacheKey, default: []].append(waiter)
+            state.waitingBytes += waiter.bytes
+            return isNew ? .verify : .wait
         }
         switch step {
         case .complete(let result): completion(result)
         case .wait: break
         case .verify:
             // One task per queued credential. Each task takes the next one in the fair queue, not necessarily this one.
-            Self.threadPool.submit { _ in self.verifyNext(now: now) }
+            if !Self.threads.submit({ self.verifyNext(now: now) }) { self.rejectNext() }
         }
+    }
+
+    private func rejectNext() {
+        guard let credential = self.state.withLockedValue({ $0.verificationQueue.dequeue() }) else { return }
+        self.complete(credential, with: nil)
     }
 
     private func verifyNext(now: UInt64) {
@@ -127,36 +138,29 @@ final class AuthResultCache: Sendable {
         // is per thread.
         setpriority(CInt(PRIO_PROCESS.rawValue), 0, 10)
         let (result, lifetime) = credential.verify()
-        for completion in self.storeAndTakeWaiters(result, of: credential, expiresAt: now &+ lifetime) {
-            completion(result)
+        if lifetime > 0 {
+            self.results.insert(
+                .init(value: result, bytes: result.byteCount, expiry: now &+ lifetime),
+                for: credential.cacheKey,
+                rank: result.rank
+            )
         }
+        self.complete(credential, with: result)
+    }
+
+    private func complete(_ credential: PresentedCredential, with result: PresentedCredential.VerificationResult?) {
+        for waiter in self.takeWaiters(of: credential) { waiter.completion(result) }
         self.state.withLockedValue { $0.pendingCount -= 1 }
     }
 
     var hasPendingVerifications: Bool { self.state.withLockedValue { $0.pendingCount > 0 } }
 
-    /// Caches a credential's verification result, and returns the completion handlers that are waiting for it.
-    private func storeAndTakeWaiters(
-        _ result: PresentedCredential.VerificationResult,
-        of credential: PresentedCredential,
-        expiresAt: UInt64
-    ) -> [@Sendable (PresentedCredential.VerificationResult?) -> Void] {
+    private func takeWaiters(of credential: PresentedCredential) -> [Waiter] {
         self.state.withLockedValue { state in
-            let previous = state.entries.updateValue(.cached(result, until: expiresAt), forKey: credential.cacheKey)
-            if case .pending(let waiting)? = previous { return waiting }
-            return []
+            let waiters: [Waiter] = state.waiters.removeValue(forKey: credential.cacheKey) ?? []
+            state.waitingBytes -= waiters.reduce(0) { $0 + $1.bytes }
+            return waiters
         }
-    }
-
-    /// Evicts expired results, or all results if the cache is still full.
-    private static func evictResults(in state: inout State, now: UInt64) {
-        func retainEntries(_ shouldKeep: (UInt64) -> Bool) {
-            state.entries = state.entries.filter {
-                if case .cached(_, let until) = $0.value { shouldKeep(until) } else { true }
-            }
-        }
-        retainEntries { now < $0 }
-        if state.entries.count >= Self.maxEntries { retainEntries { _ in false } }
     }
 
     // MARK: Files

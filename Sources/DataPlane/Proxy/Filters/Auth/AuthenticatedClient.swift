@@ -6,6 +6,11 @@ struct AuthenticatedClient: Sendable {
     /// The identity headers sent to the backend.
     var identityHeaders = IdentityHeaderLines.none
 
+    /// The approximate memory that the identity takes; each header is also held in its serialized form.
+    var byteCount: Int {
+        self.identityHeaders.headers.reduce(384 + self.userName.utf8.count) { $0 + 320 + 2 * $1.value.count }
+    }
+
     init() {}
 
     init(userName: String, identityHeaders: [RawHeader]) {

@@ -13,12 +13,13 @@ package enum CredentialFileValidator {
         do {
             switch file {
             case .users(let path):
-                let bytes = TextFileNormalizer.normalized(try TLSFileContents(path: path).bytes)
+                let bytes = try TLSFileContents(path: path).bytes
                 let users = try self.parsePasswordFile(bytes, path)
-                if let warning = TextFileNormalizer.encodingWarning(for: bytes, path: path) {
+                let text = try self.decode(bytes, path)
+                if let warning = text.encodingWarning(path: path) {
                     return [ReferencedFileDiagnostic(warning, isWarning: true)]
                 }
-                if let line = self.firstIndentedUserLine(in: bytes) {
+                if let line = self.firstIndentedUserLine(in: text) {
                     return [
                         ReferencedFileDiagnostic(
                             "\(path):\(line): the indentation is part of the user name; remove it",
@@ -52,16 +53,22 @@ package enum CredentialFileValidator {
         return []
     }
 
-    private static func firstIndentedUserLine(in bytes: [UInt8]) -> Int? {
-        bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).firstIndex { line in
+    private static func firstIndentedUserLine(in file: TextFile) -> Int? {
+        Array(file.lines).firstIndex { line in
             let text = line.drop { $0 <= UInt8(ascii: " ") }
             return text.count < line.count && text.first != UInt8(ascii: "#")
         }.map { $0 + 1 }
     }
 
+    private static func decode(_ bytes: [UInt8], _ path: String) throws -> TextFile {
+        guard let file = TextFile(bytes) else { throw TLSFileError(path, TextFile.encodingError) }
+        return file
+    }
+
     static func parsePasswordFile(_ bytes: [UInt8], _ path: String) throws -> PasswordTable {
+        let file = try self.decode(bytes, path)
         do throws(PasswordTable.ParseError) {
-            return try PasswordTable(file: bytes)
+            return try PasswordTable(file: file)
         } catch {
             throw TLSFileError(path, "line \(error.line): \(error.message)")
         }
@@ -69,7 +76,7 @@ package enum CredentialFileValidator {
 
     static func parseJWKSFile(_ bytes: [UInt8], _ path: String) throws -> JWKSet {
         do throws(JWKSet.ParseError) {
-            return try JWKSet(document: TextFileNormalizer.normalized(bytes))
+            return try JWKSet(document: bytes)
         } catch {
             throw TLSFileError(path, error.message)
         }

@@ -36,7 +36,7 @@ final class CredentialFilter: HTTPFilter {
             return self.filterResult(of: self.verdict(on: credential, cached), on: credential, request, context)
         }
         return .suspend { suspended in
-            cache.verify(credential, of: address, now: now) { result in
+            cache.verify(credential, of: address, headBytes: suspended.bufferedBytes, now: now) { result in
                 let verdict = self.verdict(on: credential, result)
                 suspended.eventLoop.execute {
                     suspended.resume { self.filterResult(of: verdict, on: credential, $0, $1) }

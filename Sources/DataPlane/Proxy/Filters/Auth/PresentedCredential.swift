@@ -17,6 +17,19 @@ struct PresentedCredential: Sendable {
         case invalid(String)
         /// The credential cannot be verified yet for the given reason.
         case unavailable(String)
+
+        var rank: CredentialRank {
+            guard case .valid(let client) = self else { return .rejected }
+            return client == nil ? .password : .token
+        }
+
+        /// The approximate memory that the result refers to.
+        var byteCount: Int {
+            switch self {
+            case .valid(let client): client?.byteCount ?? 0
+            case .invalid(let reason), .unavailable(let reason): reason.utf8.count
+            }
+        }
     }
 
     /// The cache key: an HMAC of the credential and the data it is verified against, which reveals neither.

@@ -47,14 +47,6 @@ final class ResponseCache: Sendable {
         self.store.memory.capacity = min(bytes, self.configuredCapacity ?? min(bytes / 8, Self.maxDefaultCapacity))
     }
 
-    /// Gives back the memory that the node needs.
-    func reclaim() {
-        let before: Int = self.store.memory.usedBytes
-        self.store.shrink()
-        // Otherwise the next measurement would find the same shortage, until the cache is empty.
-        if before - self.store.memory.usedBytes >= 1 << 20 { HeapTrimmer.trim() }
-    }
-
     /// Nil if no route caches responses.
     var report: CacheReport? {
         guard !self.routes.isEmpty else { return nil }

@@ -1,3 +1,4 @@
+import Backends
 import HTTPWire
 import NIOCore
 
@@ -30,7 +31,9 @@ final class CompressionCache {
     private var cacheKeysSeenOnce: Set<Int> = []
     private var cacheKeysBeingFilled: Set<Int> = []
     private var accessCounter = 0
-    private(set) var cachedBytes = 0
+    private(set) var cachedBytes: Int = 0 { didSet { self.budget.add(self.cachedBytes - oldValue) } }
+    /// The cached bodies of all event loops, which are ``OptionalMemory``.
+    var budget: BufferBudget = BufferBudget()
 
     /// Returns a response's cache key, or nil if it has neither `ETag` nor `Last-Modified`.
     ///
@@ -71,7 +74,8 @@ final class CompressionCache {
             self.cacheKeysSeenOnce.removeAll(keepingCapacity: true)
         }
         guard !self.cacheKeysSeenOnce.insert(key).inserted,
-            self.cacheKeysBeingFilled.count < Self.maxConcurrentCacheFills
+            self.cacheKeysBeingFilled.count < Self.maxConcurrentCacheFills,
+            self.cachedBytes + self.budget.unusedGrant > 0
         else {
             return false
         }
@@ -86,15 +90,25 @@ final class CompressionCache {
         self.cacheKeysBeingFilled.remove(key)
         guard let body else { return }
         self.remove(key)
-        while self.cachedBytes + body.cachedBytes > Self.maxCachedBytes
-            || self.bodiesByCacheKey.count >= Self.maxEntryCount,
-            let oldest = self.bodiesByCacheKey.min(by: { $0.value.lastAccessOrder < $1.value.lastAccessOrder })
-        {
-            self.remove(oldest.key)
-        }
+        guard self.makeRoom(for: body.cachedBytes) else { return }
         self.bodiesByCacheKey[key] = body
         self.cachedBytes += body.cachedBytes
         _ = self.cachedBody(forKey: key)
+    }
+
+    /// Evicts bodies until the caches of all event loops fit the node's memory, or this one is empty.
+    func reclaim() { _ = self.makeRoom(for: 0) }
+
+    /// Evicts the least recently used bodies, and returns whether one of this size then fits.
+    private func makeRoom(for bytes: Int) -> Bool {
+        while bytes > min(Self.maxCachedBytes - self.cachedBytes, self.budget.unusedGrant)
+            || self.bodiesByCacheKey.count >= Self.maxEntryCount
+        {
+            let oldest = self.bodiesByCacheKey.min { $0.value.lastAccessOrder < $1.value.lastAccessOrder }
+            guard let oldest else { return false }
+            self.remove(oldest.key)
+        }
+        return true
     }
 }
 

@@ -222,6 +222,7 @@ extension MirrorConnection: ConnectionDelegate {
             self.close()
             return
         }
+        self.responseBuffer.discardReadBytes()
         self.responseBuffer.writeImmutableBuffer(bytes)
         if self.bodyReader == nil {
             guard self.tryReadResponseHead() else {

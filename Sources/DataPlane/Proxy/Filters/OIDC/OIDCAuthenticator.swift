@@ -3,6 +3,7 @@ import Auth
 import Balancing
 import Base
 import HTTPWire
+import NIOCore
 import Routing
 import SharedTables
 import Synchronization
@@ -20,11 +21,12 @@ final class OIDCAuthenticator: Sendable {
     private let sessionManager: OIDCSessionManager
     private let cookieName: String
     private let sessionCache: OIDCCookieCache
+    /// Also separates this route's entries in the cache from those of routes with other rules or keys.
     private let cacheHashSeed = UInt64.random(in: .min ... .max)
 
     init(_ rules: Route.OIDC, registry: OIDCSessionRegistry, authCache: AuthResultCache) throws {
         let sessionManager: OIDCSessionManager = registry.sessionManager(of: rules.client)
-        self.sessionCache = registry.makeCookieCache()
+        self.sessionCache = registry.cookieCache
         (self.settings, self.sessionManager, self.loginFlow) = (rules, sessionManager, OIDCLoginFlow(sessionManager))
         self.cookieName = sessionManager.encryptor.clientFingerprint
         self.jwtAuthenticator = try rules.jwt.map { try JWTAuthenticator($0, authCache: authCache, beside: rules) }
@@ -152,14 +154,16 @@ final class OIDCAuthenticator: Sendable {
         // The comparison below need not be constant-time: an encrypted cookie starts with random bytes, and only a
         // client that already knows them gets a cache hit.
         let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: sealedValue.prefix(32)), seed: self.cacheHashSeed)
-        if let known = self.sessionCache[hash], known.sealedValue.isEqual(to: sealedValue) {
+        let key: OIDCCookieKey = OIDCCookieKey(authenticator: self.cacheHashSeed, hash: hash)
+        if let known = self.sessionCache[key]?.value, known.sealedValue.isEqual(to: sealedValue) {
             var host = known.host
             if host.withUTF8({ ASCII.equals(requestedHost, lowercase: UnsafeRawBufferPointer($0)) }) { return known }
         }
         let (sealed, host) = (Array(sealedValue), OIDCLoginFlow.normalizedHost(requestedHost))
         guard let session = self.sessionManager.decryptSession(sealed, forHost: host) else { return nil }
         let cached = CachedOIDCSession(session, sealedValue: sealed, host: host, rules: self.settings)
-        self.sessionCache.insert(cached, hash: hash)
+        let now: UInt64 = NIODeadline.now().uptimeNanoseconds
+        self.sessionCache.insert(cached, for: key, unixMilliseconds: WallClock.unixMilliseconds, now: now)
         return cached
     }
 }

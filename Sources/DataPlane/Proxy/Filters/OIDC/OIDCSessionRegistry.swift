@@ -41,11 +41,6 @@ package final class OIDCSessionRegistry: Sendable {
         var cookieSecrets: [SymmetricKey] = []
         var clusterMembers: (any OIDCSessionClusterOperations)?
         var managers: [WeakManager] = []
-        var cookieCaches: [WeakCache] = []
-    }
-
-    private struct WeakCache {
-        weak var cache: OIDCCookieCache?
     }
 
     private struct WeakManager {
@@ -58,6 +53,8 @@ package final class OIDCSessionRegistry: Sendable {
     ///
     /// They are tracked here because two ``OIDCSessionManager`` objects may serve one session during a reload.
     let refreshesInProgress = NIOLockedValueBox<(own: Set<SharedTableKey>, awaited: Set<SharedTableKey>)>(([], []))
+    /// The sessions of the cookies that routes have seen, so that a cookie is not decrypted for each request.
+    let cookieCache: OIDCCookieCache = OIDCCookieCache()
     private let cookieKeySource: QUICSharedState.KeySource?
     private let eventLoop: any EventLoop
     private let logger: Logger
@@ -102,22 +99,6 @@ package final class OIDCSessionRegistry: Sendable {
             state.managers.append(WeakManager(sessionManager: sessionManager))
             return sessionManager
         }
-    }
-
-    /// Returns a cache that ``removeExpiredCookies(at:)`` sweeps for as long as a route uses it.
-    func makeCookieCache() -> OIDCCookieCache {
-        let cache = OIDCCookieCache()
-        self.state.withLockedValue { $0.cookieCaches.append(WeakCache(cache: cache)) }
-        return cache
-    }
-
-    /// Removes the cached cookies that have expired at `now`, in milliseconds since 1970.
-    package func removeExpiredCookies(at now: UInt64) {
-        let caches: [OIDCCookieCache] = self.state.withLockedValue { state in
-            state.cookieCaches.removeAll { $0.cache == nil }
-            return state.cookieCaches.compactMap(\.cache)
-        }
-        for cache in caches { cache.removeExpired(at: now) }
     }
 
     /// Starts a token refresh for another cluster member.

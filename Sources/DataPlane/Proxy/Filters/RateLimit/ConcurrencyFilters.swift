@@ -1,6 +1,7 @@
 import Backends
 import ClientLimits
 import HTTPWire
+import NIOCore
 import Routing
 
 /// Applies a `client_limit`, which bounds the concurrent requests of each client.
@@ -14,11 +15,32 @@ final class ClientConcurrencyLimitFilter: HTTPFilter {
         switch self.limiter.admit(request) {
         case .unlimited: break
         case .counted(let slot): context.state(AcquiredConcurrencySlots.self).clientSlots.append(slot)
-        case .rejected(let reason):
-            if self.limiter.keyExtractor.isKeySharedByUnrelatedClients { context.setRejectionCause(.blameless) }
-            return .reject(RequestRejection(reason, usesRouteSettings: true))
+        case .rejected: return self.waitForSlot(request, context)
         }
         return .next
+    }
+
+    private func waitForSlot(_ request: RequestView, _ context: FilterContext) -> FilterResult {
+        guard let queue = self.limiter.queue(for: request),
+            let wait = ClientSlotWait(in: queue, for: ClientSlotWait.requestTimeout, on: context.worker.eventLoop)
+        else { return self.reject(context) }
+        context.state(AcquiredConcurrencySlots.self).wait = wait
+        context.worker.clients.capacity.halfClosedClients.evictOne(holding: queue.clientHash)
+        return .suspend { suspended in
+            wait.completion = { slot in
+                if !suspended.isSuspended { slot?.release() }
+                suspended.resume { request, context in
+                    guard let slot else { return self.reject(context) }
+                    context.state(AcquiredConcurrencySlots.self).clientSlots.append(slot)
+                    return PostAuthLimitsFilter.resume(request, context)
+                }
+            }
+        }
+    }
+
+    private func reject(_ context: FilterContext) -> FilterResult {
+        if self.limiter.keyExtractor.isKeySharedByUnrelatedClients { context.setRejectionCause(.blameless) }
+        return .reject(RequestRejection(.clientLimit, usesRouteSettings: true))
     }
 }
 
@@ -50,8 +72,11 @@ final class MaxConcurrentRequestsFilter: HTTPFilter {
 private final class AcquiredConcurrencySlots: FilterState {
     var clientSlots: [ClientConnectionSlot] = []
     var maxRequestsSemaphores: [NonBlockingSemaphore] = []
+    var wait: ClientSlotWait?
 
     override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) { self.release() }
+
+    override var clientLimitHashes: [UInt64] { self.clientSlots.map(\.clientHash) }
 
     override func detachSlots() -> (() -> Void)? {
         let holder: AcquiredConcurrencySlots = AcquiredConcurrencySlots()
@@ -61,6 +86,7 @@ private final class AcquiredConcurrencySlots: FilterState {
     }
 
     private func release() {
+        self.wait.take()?.cancel()
         while let counter = self.maxRequestsSemaphores.popLast() { counter.release() }
         while let slot = self.clientSlots.popLast() { slot.release() }
     }

@@ -57,16 +57,24 @@ final class PostAuthLimitsFilter: HTTPFilter {
                 context,
                 awaiting: self.pendingIdentityHeaders
             )
+            if case .suspend = result { state.interruptedFilter = self }
             guard case .next = result else { return result }
         }
         return .next
+    }
+
+    /// Applies the remaining deferred limits, if one of them has suspended the request and now lets it pass.
+    static func resume(_ request: RequestView, _ context: FilterContext) -> FilterResult {
+        context.state(LimitFiltersAwaitingAuth.self).interruptedFilter.take()?.onRequest(request, context) ?? .next
     }
 }
 
 private final class LimitFiltersAwaitingAuth: FilterState {
     var deferredFilters: [IdentityAwareLimitFilter] = []
+    var interruptedFilter: PostAuthLimitsFilter?
 
     override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {
+        self.interruptedFilter = nil
         if !self.deferredFilters.isEmpty { self.deferredFilters.removeAll(keepingCapacity: true) }
     }
 }

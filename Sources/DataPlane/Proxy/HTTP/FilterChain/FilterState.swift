@@ -27,6 +27,9 @@ class FilterState {
     /// Gives up the slots that the request holds, and returns the function that releases them.
     func detachSlots() -> (() -> Void)? { nil }
 
+    /// The client hashes of the `client_limit` slots that the state holds.
+    var clientLimitHashes: [UInt64] { [] }
+
     /// Called exactly once when the request ends, also after an abort; it must clear the state for reuse.
     func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {}
 }

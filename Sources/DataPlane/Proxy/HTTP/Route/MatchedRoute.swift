@@ -14,7 +14,7 @@ struct MatchedRoute {
         let request = exchange.requestView(rawHead)
         let known = exchange.extras?.renderedTemplates?.requestID
         let requestID = templates.needsRequestID ? known ?? RequestID.make(for: request) : ""
-        var rendered = templates.expand(request, requestID: requestID)
+        var rendered = templates.expand(request, requestID: requestID, budget: exchange.worker.routeMatchBudget)
         rendered.requestID = rendered.requestID ?? known
         exchange.ensureExtras().renderedTemplates = rendered
     }

@@ -28,40 +28,27 @@ final class CachedOIDCSession: Sendable {
         self.client = claims.map { AuthenticatedClient($0.backendHeaders(for: rules), fallback: $0.displayName) }
         self.accessDeniedReason = claims.flatMap { OIDCAllowRuleEvaluator($0, settings: rules).denialMessage }
     }
+
+    /// The approximate memory that the session takes.
+    var byteCount: Int {
+        256 + self.sealedValue.count + self.host.utf8.count + (self.client?.byteCount ?? 0)
+            + (self.accessDeniedReason?.utf8.count ?? 0)
+    }
 }
 
-/// The sessions of the cookies that a route has seen, so that each cookie is decrypted only once.
-final class OIDCCookieCache: Sendable {
-    /// The total size of the encrypted cookies at which the cache starts again.
-    private static let maxBytes: Int = 16 << 20
+/// Identifies a cookie as one ``OIDCAuthenticator`` has evaluated it.
+struct OIDCCookieKey: Hashable {
+    let authenticator: UInt64
+    let hash: UInt64
+}
 
-    private struct State {
-        var sessions: [UInt64: CachedOIDCSession] = [:]
-        var bytes: Int = 0
-        /// No session expires before this time, in milliseconds since 1970.
-        var nextExpiry: UInt64 = .max
-    }
+typealias OIDCCookieCache = CredentialCache<OIDCCookieKey, CachedOIDCSession>
 
-    private let state: Mutex<State> = Mutex(State())
-
-    subscript(hash: UInt64) -> CachedOIDCSession? { self.state.withLock { $0.sessions[hash] } }
-
-    func insert(_ session: CachedOIDCSession, hash: UInt64) {
-        self.state.withLock { state in
-            if state.bytes > Self.maxBytes { state = State() }
-            let replaced: CachedOIDCSession? = state.sessions.updateValue(session, forKey: hash)
-            state.bytes += session.sealedValue.count - (replaced?.sealedValue.count ?? 0)
-            state.nextExpiry = min(state.nextExpiry, session.expiry)
-        }
-    }
-
-    /// Removes the sessions that have expired at `now`, in milliseconds since 1970.
-    func removeExpired(at now: UInt64) {
-        self.state.withLock { state in
-            guard state.nextExpiry <= now else { return }
-            state.sessions = state.sessions.filter { $0.value.expiry > now }
-            state.bytes = state.sessions.values.reduce(0) { $0 + $1.sealedValue.count }
-            state.nextExpiry = state.sessions.values.lazy.map(\.expiry).min() ?? .max
-        }
+extension OIDCCookieCache {
+    /// Keeps a session until it expires, but at most for five minutes, since its user or its route may be gone.
+    func insert(_ session: CachedOIDCSession, for key: OIDCCookieKey, unixMilliseconds: UInt64, now: UInt64) {
+        let milliseconds: UInt64 = min(300_000, session.expiry - min(session.expiry, unixMilliseconds))
+        let entry: Entry = Entry(value: session, bytes: session.byteCount, expiry: now + milliseconds * 1_000_000)
+        self.insert(entry, for: key, rank: .token)
     }
 }
