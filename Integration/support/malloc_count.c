@@ -1,6 +1,7 @@
 // Counts heap allocations of a program: preload it with LD_PRELOAD and name a file in APUS_MALLOC_COUNT, which then always holds three
 // 64-bit numbers: the allocations so far, and the blocks and bytes in use. Unlike mallinfo(3), these exclude the allocator's caches.
 // They also exclude libdispatch's work items, of which each thread caches up to 1,024. For glibc.
+// A file named in APUS_MALLOC_BYTES holds two more: the bytes allocated so far, and the peak of the bytes in use, which a reader may reset.
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
@@ -22,27 +23,41 @@ struct counters {
     _Atomic int64_t bytes;
 };
 
-// Allocations before the file exists are the loader's own: they are counted here, and left out of the file.
+struct totals {
+    _Atomic int64_t allocated;
+    _Atomic int64_t peak;
+};
+
+// Allocations before the files exist are the loader's own: they are counted here, and left out of the files.
 static struct counters early;
 static struct counters *counters = &early;
+static struct totals *totals;
+
+// Maps the file that an environment variable names, or returns `fallback`.
+static void *share(const char *variable, size_t size, void *fallback) {
+    const char *path = getenv(variable);
+    if (path == NULL) return fallback;
+    int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (file < 0) return fallback;
+    void *shared = ftruncate(file, size) == 0 ? mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0) : MAP_FAILED;
+    close(file);
+    return shared == MAP_FAILED ? fallback : shared;
+}
 
 __attribute__((constructor)) static void share_counters(void) {
-    const char *path = getenv("APUS_MALLOC_COUNT");
-    if (path == NULL) return;
-    int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (file < 0) return;
-    if (ftruncate(file, sizeof *counters) == 0) {
-        void *shared = mmap(NULL, sizeof *counters, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-        if (shared != MAP_FAILED) counters = shared;
-    }
-    close(file);
+    counters = share("APUS_MALLOC_COUNT", sizeof *counters, &early);
+    totals = share("APUS_MALLOC_BYTES", sizeof *totals, NULL);
 }
 
 // Counts a block as taken (1) or returned (-1). A null pointer and a work item have size 0.
 static void count_block(size_t size, int sign) {
     if (size == 0) return;
     atomic_fetch_add_explicit(&counters->blocks, sign, memory_order_relaxed);
-    atomic_fetch_add_explicit(&counters->bytes, sign * (int64_t)size, memory_order_relaxed);
+    int64_t before = atomic_fetch_add_explicit(&counters->bytes, sign * (int64_t)size, memory_order_relaxed);
+    if (totals == NULL || sign < 0) return;
+    atomic_fetch_add_explicit(&totals->allocated, size, memory_order_relaxed);
+    int64_t used = before + (int64_t)size, peak = totals->peak;
+    while (peak < used && !atomic_compare_exchange_weak(&totals->peak, &peak, used)) continue;
 }
 
 static void *counted(void *memory) {

@@ -33,7 +33,7 @@ import Testing
     )
     func aProtectedFileIsServedUnderAnAlias(match: String, keys: String, alias: String?) throws {
         let protected = "{match: {\(match)}, files: /srv, basic_auth: {users: {ann: hash}}}"
-        let found = try warnings("routes: [\(protected), {match: {host: a.test}, files: {folder: /srv, \(keys)}}]")
+        let found = try warnings("routes: [\(protected), {match: {host: a.test}, files: {directory: /srv, \(keys)}}]")
         #expect(found.compactMap { $0.firstMatch(of: #/ as (\S+) without/#).map { String($0.1) } }.first == alias)
     }
 

@@ -20,7 +20,7 @@ package struct BufferedResponseReader {
     private let parser = HeadParser()
     private var headScanProgress = HeadScanProgress()
     /// Received bytes that are not yet parsed.
-    private var unparsedBytes = ByteBuffer()
+    private(set) var unparsedBytes = ByteBuffer()
     private var bodyReader: BodyReader?
     /// The final status, once the response head is complete.
     package private(set) var status: Int?
@@ -47,6 +47,7 @@ package struct BufferedResponseReader {
     var hasReceivedNoBytes: Bool { self.status == nil && self.unparsedBytes.readableBytes == 0 }
 
     package mutating func read(_ receivedBytes: ByteBuffer) -> Progress {
+        self.unparsedBytes.discardReadBytes()
         self.unparsedBytes.writeImmutableBuffer(receivedBytes)
         while self.status == nil {
             guard self.unparsedBytes.readableBytes > 0 else { return .incomplete }

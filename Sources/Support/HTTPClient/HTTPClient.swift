@@ -31,6 +31,7 @@ package final class HTTPClient: @unchecked Sendable {
         /// Whether to retry if a reused connection closes before the response starts.
         ///
         /// Set it only for requests that are safe to repeat, since the server may have processed the first attempt.
+        /// Any other request gets a separate connection.
         package var isRetryable: Bool
         /// Whether a redirect of a GET or HEAD request is followed, instead of being returned.
         package var followsRedirects: Bool = true
@@ -90,8 +91,10 @@ package final class HTTPClient: @unchecked Sendable {
 
     /// How long an idle connection stays open.
     private static let idleTimeout = TimeAmount.seconds(10)
-    /// The maximum number of idle connections.
-    private static let maxIdleConnections = 16
+    /// The maximum number of idle connections, which is as many requests as any user of this class sends at once.
+    ///
+    /// With fewer, a burst would close connections only to open new ones, and each would leave a port in TIME-WAIT.
+    private static let maxIdleConnections: Int = 256
     /// How long a request waits for changed TLS certificate and key files to load before it proceeds with the old ones.
     private static let tlsFileReloadTimeout = TimeAmount.seconds(1)
     /// The maximum number of redirects per request.
@@ -238,6 +241,7 @@ package final class HTTPClient: @unchecked Sendable {
             exchange.complete(.failure(Failure(text: "response timeout")))
         }
         response.whenComplete { _ in timer.cancel() }
+        self.idleConnections.removeAll { $0.connection.isClosed }
         if request.isRetryable,
             let index = self.idleConnections.lastIndex(where: { $0.origin == request.address.origin })
         {
@@ -286,10 +290,7 @@ package final class HTTPClient: @unchecked Sendable {
     private func returnToPool(_ connection: HTTPClientConnection, to origin: HTTPURL.Origin) {
         guard self.idleConnections.count < Self.maxIdleConnections else { return connection.close() }
         self.idleConnections.append((origin, connection))
-        self.eventLoop.assumeIsolated().scheduleTask(in: Self.idleTimeout) {
-            guard let index = self.idleConnections.firstIndex(where: { $0.connection === connection }) else { return }
-            self.idleConnections.remove(at: index).connection.close()
-        }
+        connection.close(after: Self.idleTimeout)
     }
 }
 

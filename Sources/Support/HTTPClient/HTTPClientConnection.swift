@@ -35,6 +35,7 @@ final class HTTPClientExchange: @unchecked Sendable {
         if !request.headers.contains(where: { $0.name.lowercased() == "user-agent" }) { head += "User-Agent: apus\r\n" }
         for header in request.headers { head += "\(header.name): \(header.value)\r\n" }
         if !request.body.isEmpty || request.method == "POST" { head += "Content-Length: \(request.body.count)\r\n" }
+        if !request.isRetryable { head += "Connection: close\r\n" }
         var bytes = ByteBuffer(string: "\(head)\r\n")
         bytes.writeBytes(request.body)
         return bytes
@@ -46,6 +47,11 @@ final class HTTPClientConnection: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
+    /// How long a server has to close a connection that will not be reused.
+    ///
+    /// The side that closes first keeps its port in TIME-WAIT, and only the client has few ports.
+    private static let serverCloseTimeout: TimeAmount = .seconds(1)
+
     /// Called with the connection when it can serve another request.
     private let onIdle: (HTTPClientConnection) -> Void
     private var context: ChannelHandlerContext?
@@ -53,6 +59,7 @@ final class HTTPClientConnection: ChannelInboundHandler {
     private var reader = BufferedResponseReader(isHeadRequest: false, maxBodySize: 0)
     /// Called if the connection closes before the first response byte.
     private var retryOnEarlyClose: (() -> Void)?
+    private var scheduledClose: Scheduled<Void>?
     private var failureReason: String?
     /// Whether the connection closed without a TLS close_notify, so the response may be truncated.
     private var closedWithoutCloseNotify = false
@@ -63,7 +70,12 @@ final class HTTPClientConnection: ChannelInboundHandler {
 
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
 
-    func handlerRemoved(context: ChannelHandlerContext) { self.context = nil }
+    func handlerRemoved(context: ChannelHandlerContext) {
+        self.context = nil
+        self.scheduledClose.take()?.cancel()
+    }
+
+    var isClosed: Bool { self.context == nil }
 
     /// Sends a request.
     ///
@@ -79,6 +91,7 @@ final class HTTPClientConnection: ChannelInboundHandler {
             }
             return
         }
+        self.scheduledClose.take()?.cancel()
         self.exchange = exchange
         self.retryOnEarlyClose = retryOnEarlyClose
         exchange.connection = self
@@ -90,6 +103,11 @@ final class HTTPClientConnection: ChannelInboundHandler {
     }
 
     func close() { self.context?.close(promise: nil) }
+
+    /// Closes the connection unless it gets another request within `delay`.
+    func close(after delay: TimeAmount) {
+        self.scheduledClose = self.context?.eventLoop.assumeIsolated().scheduleTask(in: delay) { self.close() }
+    }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         // Close the connection on unsolicited bytes, which would be mistaken for the next response.
@@ -130,7 +148,11 @@ final class HTTPClientConnection: ChannelInboundHandler {
                 headers: self.reader.headers,
                 body: Array(self.reader.bodyBuffer.readableBytesView)
             )
-            if self.reader.isKeepAlive { self.onIdle(self) } else { self.close() }
+            if self.reader.isKeepAlive, exchange.request.isRetryable {
+                self.onIdle(self)
+            } else {
+                self.close(after: Self.serverCloseTimeout)
+            }
             exchange.complete(.success(response))
         case .tooLong: exchange.complete(.failure(HTTPClient.Failure.tooLarge))
         case .failed: exchange.complete(.failure(HTTPClient.Failure(text: self.failureReason ?? "invalid response")))

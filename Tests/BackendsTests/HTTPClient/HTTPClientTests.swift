@@ -57,6 +57,28 @@ import Testing
         #expect(backend.accepted == 2)
     }
 
+    @Test func a_burst_of_requests_keeps_all_its_connections() async throws {
+        let backend = try await ScriptedBackend(.sendAndHang("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"))
+        let eventLoop = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+        let (client, address) = (try HTTPClient(eventLoop: eventLoop.next()), try self.address(backend))
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            for _ in 0..<64 {
+                group.addTask { for _ in 0..<20 { _ = try await client.send(.init(address)) } }
+            }
+            try await group.waitForAll()
+        }
+        #expect(backend.accepted <= 64)
+        try await eventLoop.shutdownGracefully()
+    }
+
+    @Test func a_request_that_cannot_be_repeated_asks_the_server_to_close() async throws {
+        let backend = try await ScriptedBackend(.sendAndHang("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"))
+        #expect(try await self.client.send(.init(method: "POST", self.address(backend))).status == 200)
+        #expect(backend.received.hasSuffix("Connection: close\r\n\r\n"))
+        // This server does not, so the client has to.
+        #expect(await backend.untilConnectionsEnded(1))
+    }
+
     @Test func failures_have_readable_messages() async throws {
         let cases: [(ScriptedBackend.Behaviour, String)] = [
             (.hang, "response timeout"), (.close, "invalid response"),

@@ -1,3 +1,4 @@
+import ApusConfiguration
 import TestSupport
 import Testing
 

@@ -61,7 +61,7 @@ import Testing
     ])
     func an_unmatched_group_is_empty(pattern: String, value: String, groups: [String]) throws {
         let bytes = Array(value.utf8)
-        let found = try RegularExpression(pattern).captureRanges(bytes)
+        let found = try #require(RegularExpression(pattern).captureRanges(bytes, within: RuleMatchingCPUBudget()))
         #expect(found.map { String(decoding: bytes[$0], as: UTF8.self) } == groups)
     }
 

@@ -1,3 +1,4 @@
+import Base
 import TestSupport
 import Testing
 
@@ -9,7 +10,7 @@ import Testing
         -> VariableMapLookupIndex
     {
         try VariableMapLookupIndex(
-            try VariableMapFileParser.entries(of: Array(lines.utf8)),
+            try VariableMapFileParser.entries(of: #require(TextFile(Array(lines.utf8)))),
             kind,
             ignoresCase: ignoresCase
         )

@@ -8,8 +8,9 @@ enum FallbackRouteChecker {
         guard routes.contains(where: \.match.dependsOnState), field.report.errors.isEmpty,
             let fields = field.entry("routes")?.list(of: "routes", limit: .max), fields.count == routes.count
         else { return }
+        let routeIndex: RouteLookup = RouteLookup(routes)
         for (index, route) in routes.enumerated() where route.match.dependsOnState && route.servesContent {
-            guard let hidden = self.firstRoute(bypassedBy: index, in: routes) else { continue }
+            guard let hidden = self.firstRoute(bypassedBy: index, in: routeIndex) else { continue }
             let protection: String = routes[hidden].denies ? "denial" : "authentication"
             fields[index].reportWarning(
                 "while it matches, requests bypass the \(protection) of \(fields[hidden].keyPath) "
@@ -19,9 +20,11 @@ enum FallbackRouteChecker {
         }
     }
 
-    private static func firstRoute(bypassedBy index: Int, in routes: [Route]) -> Int? {
-        let fallback: Route = routes[index]
-        let others: [Int] = routes.indices.filter { $0 != index && routes[$0].mayOverlap(fallback) }
+    private static func firstRoute(bypassedBy index: Int, in routeIndex: RouteLookup) -> Int? {
+        let (routes, fallback): ([Route], Route) = (routeIndex.routes, routeIndex.routes[index])
+        let others: [Int] = routeIndex.routes(sharingHostWith: index)
+            .intersection(routeIndex.candidates(forPathsStartingWith: routeIndex.pathPrefixes[index]))
+            .filter { $0 != index && routeIndex.mayOverlap($0, index) }
         for later in others where later > index {
             let route: Route = routes[later]
             if route.denies || route.authenticates && route.authentication != fallback.authentication {
@@ -48,23 +51,24 @@ extension Route {
     fileprivate var authenticates: Bool {
         if case .open? = self.authentication { false } else { self.authentication != nil }
     }
+}
 
-    /// Whether a request could match both routes; true if in doubt.
-    fileprivate func mayOverlap(_ other: Self) -> Bool {
-        guard sharesHost(with: other),
-            match.methods.isEmpty || other.match.methods.isEmpty
-                || match.methods.contains(where: other.match.methods.contains)
+extension RouteLookup {
+    /// Whether a request could match two routes that share a host; true if in doubt.
+    fileprivate func mayOverlap(_ first: Int, _ second: Int) -> Bool {
+        let (match, other): (Route.Match, Route.Match) = (self.routes[first].match, self.routes[second].match)
+        guard match.methods.isEmpty || other.methods.isEmpty || match.methods.contains(where: other.methods.contains)
         else { return false }
         if let own = match.clientAddress,
-            other.match.clientAddress == Client(ranges: own.ranges, isNegated: !own.isNegated)
+            other.clientAddress == Route.Client(ranges: own.ranges, isNegated: !own.isNegated)
         {
             return false
         }
-        return switch (match.path, other.match.path) {
-        case (.exact(let path), _): other.matches(path: path)
-        case (_, .exact(let path)): matches(path: path)
+        return switch (match.path, other.path) {
+        case (.exact(let path), _): self.matches(second, path: path)
+        case (_, .exact(let path)): self.matches(first, path: path)
         case (.regex, _), (_, .regex): true
-        default: match.coversPath(of: other.match) || other.match.coversPath(of: match)
+        default: match.coversPath(of: other) || other.coversPath(of: match)
         }
     }
 }

@@ -59,12 +59,19 @@ struct FastCGILinker {
     /// Hides source files on a listener that runs scripts, and elsewhere if a route serves an application's directory.
     private static func hide(_ extensions: [[UInt8]], on listener: inout Listener, orIn directories: Set<String>) {
         let runsScripts: Bool = listener.routes.contains { !$0.fastCGIByPool.isEmpty }
+        let parents: Set<String> = runsScripts ? [] : Set(directories.flatMap(self.parents(of:)))
         for index in listener.routes.indices {
-            guard let served = listener.routes[index].staticFiles.map({ $0.directory + "/" }),
-                runsScripts || directories.contains(where: { served.hasPrefix($0 + "/") || $0.hasPrefix(served) })
+            guard let served = listener.routes[index].staticFiles?.directory,
+                runsScripts || parents.contains(served)
+                    || self.parents(of: served + "/").contains(where: directories.contains)
             else { continue }
             listener.routes[index].staticFiles?.hiddenExtensions = extensions
         }
+    }
+
+    /// Returns the part of a path before each of its slashes.
+    private static func parents(of path: String) -> [String] {
+        path.indices.filter { path[$0] == "/" }.map { String(path[..<$0]) }
     }
 
     private func rejectLayer4(_ listener: Listener, _ field: ConfigurationValue) {
@@ -91,66 +98,7 @@ struct FastCGILinker {
             if let mirror = route.mirror, self.isFastCGI(mirror.poolIndex) {
                 fields[index].entry("mirror")?.reportError("cannot copy requests to a FastCGI pool; use an HTTP pool")
             }
-            for earlier in 0..<index where !route.fastCGIByPool.isEmpty {
-                guard let (path, alias) = Self.bypass(of: routes[earlier], through: index, in: routes) else { continue }
-                fields[index].reportWarning(
-                    "runs \(DiagnosticFormatter.sanitized(path)) as \(DiagnosticFormatter.sanitized(alias)) without the access control of "
-                        + "\(fields[earlier].keyPath); protect both paths"
-                )
-            }
         }
-    }
-
-    /// Returns a path that `protecting` restricts, and another by which the route at `index` reaches the same code.
-    private static func bypass(of protecting: Route, through index: Int, in routes: [Route]) -> (String, String)? {
-        let open: Route = routes[index]
-        guard protecting.restrictsAccess, !open.restrictsAccess, protecting.sharesHost(with: open) else { return nil }
-        // Beside `files`, a path that is only ever denied is a private directory, not a page of the application.
-        let isPage: Bool =
-            open.staticFiles == nil
-            || routes.contains { $0.match.path == protecting.match.path && !$0.fastCGIByPool.isEmpty }
-        for path in protecting.probePaths(for: open.fastCGIByPool.values.flatMap(\.rule.scripts)) {
-            for (_, application) in open.fastCGIByPool.sorted(by: { $0.key < $1.key }) {
-                let alias: String? = application.rule.otherPaths(reaching: path, isPage: isPage).first { alias in
-                    routes.firstIndex { $0.sharesHost(with: open) && $0.matches(path: alias) } == index
-                }
-                if let alias { return (path, alias) }
-            }
-        }
-        return nil
-    }
-}
-
-extension Route {
-    /// Returns paths that the route matches; for a regex, guesses from the regex and from the patterns of scripts.
-    fileprivate func probePaths(for scripts: [ScriptPattern]) -> [String] {
-        guard case .regex(let regex) = self.match.path else { return self.sampleRequestPaths(indexFileNames: []) }
-        let samples: [String] = RegexSampler.samples(of: regex).map { $0.hasPrefix("/") ? $0 : "/" + $0 }
-        let index: String = ScriptRule.indexFileName
-        let guesses: [String] = (samples + scripts.map { $0.text.replacing("*", with: "x") }).flatMap {
-            path -> [String] in
-            let directory: String = path.lastIndex(of: "/").map { String(path[...$0]) } ?? "/"
-            return [path, "\(path).php", "\(path)/\(index)", directory, directory + index]
-        }
-        let paths: [String] = Set(guesses + ["/" + index]).sorted().filter(self.matches(path:))
-        // Scripts make the clearest examples.
-        let rule: ScriptRule = ScriptRule(scripts: scripts)
-        return paths.filter { rule.lists($0) } + paths.filter { !rule.lists($0) }
-    }
-}
-
-extension ScriptRule {
-    /// Returns other request paths that run the same code as `path`; `isPage` means that the fallback may serve it.
-    fileprivate func otherPaths(reaching path: String, isPage: Bool) -> [String] {
-        let index: String = "/" + Self.indexFileName
-        if self.lists(path) {
-            let directories: [String] = path.hasSuffix(index) ? [String(path.dropLast(index.count - 1))] : []
-            return directories + (self.allowsPathInfo ? [path + "/x"] : [])
-        }
-        if path.hasSuffix("/"), self.lists(path + Self.indexFileName) { return [path + Self.indexFileName] }
-        guard isPage, let fallback = self.fallback, self.lists(fallback),
-            self.script(for: path + "/")?.name == Array(fallback.utf8)
-        else { return [] }
-        return [fallback + path]
+        ScriptAuthBypassChecker.check(routes, fields: fields)
     }
 }

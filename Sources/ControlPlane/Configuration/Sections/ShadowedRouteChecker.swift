@@ -85,7 +85,7 @@ struct ShadowedRouteChecker {
     }
 
     /// Returns a host pattern and every wildcard pattern that covers it.
-    fileprivate static func hosts(covering host: Route.Host?) -> [Route.Host?] {
+    static func hosts(covering host: Route.Host?) -> [Route.Host?] {
         switch host {
         case nil: return [nil]
         case .exact(let name), .wildcard(let name):

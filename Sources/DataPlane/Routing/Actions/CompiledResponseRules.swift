@@ -39,8 +39,9 @@ package final class CompiledResponseRules: Sendable {
 
         /// Returns the replaced value, or nil if the regex does not match.
         func value(for value: [UInt8], _ budget: RuleMatchingCPUBudget) -> [UInt8]? {
-            guard value.withUnsafeBytes({ self.regex.matches($0, within: budget) }) == true else { return nil }
-            let groups = self.regex.captureRanges(value)
+            guard value.withUnsafeBytes({ self.regex.matches($0, within: budget) }) == true,
+                let groups = self.regex.captureRanges(value, within: budget)
+            else { return nil }
             return self.parts.flatMap { part -> [UInt8] in
                 switch part {
                 case .text(let text): Array(text.utf8)

@@ -15,9 +15,7 @@ struct CostBoundedLongRegexSearch {
     /// The PCRE2 step limit for each starting offset when a search tries the maximum number of offsets at once.
     static let minStepsPerOffset = UInt32(maxStepsPerWindow / maxOffsetsPerWindow)
 
-    let compiledPattern: OpaquePointer
-    /// The PCRE2 match context of this search.
-    let matchContext: OpaquePointer
+    let regex: CompiledRegex
     let matchData: OpaquePointer
     let subject: UnsafeBufferPointer<UInt8>
     let budget: RuleMatchingCPUBudget
@@ -25,14 +23,12 @@ struct CostBoundedLongRegexSearch {
     private(set) var wasAborted = false
 
     init(
-        compiledPattern: OpaquePointer,
-        matchContext: OpaquePointer,
+        _ regex: CompiledRegex,
         matchData: OpaquePointer,
         subject: UnsafeBufferPointer<UInt8>,
         budget: RuleMatchingCPUBudget
     ) {
-        self.compiledPattern = compiledPattern
-        self.matchContext = matchContext
+        self.regex = regex
         self.matchData = matchData
         self.subject = subject
         self.budget = budget
@@ -40,22 +36,21 @@ struct CostBoundedLongRegexSearch {
 
     /// Whether any part of the value matches.
     mutating func matchesAnywhere() -> Bool {
+        guard let context = pcre2_match_context_copy_8(self.regex.matchContext) else {
+            self.wasAborted = true
+            return false
+        }
+        defer { pcre2_match_context_free_8(context) }
         self.budget.checkCPUTimeLimit()
         var (start, width) = (0, Self.maxOffsetsPerWindow)
         while start <= self.subject.count {
             // Clamp the window of starting offsets to the end of the searched value.
             let last = min(start + width - 1, self.subject.count)
             let limit = UInt32(Self.maxStepsPerWindow / width)
-            pcre2_set_offset_limit_8(self.matchContext, last)
-            pcre2_set_match_limit_8(self.matchContext, limit)
-            pcre2_set_depth_limit_8(self.matchContext, limit)
-            let result = RegularExpression.match(
-                self.compiledPattern,
-                self.subject,
-                from: start,
-                self.matchData,
-                self.matchContext
-            )
+            pcre2_set_offset_limit_8(context, last)
+            pcre2_set_match_limit_8(context, limit)
+            pcre2_set_depth_limit_8(context, limit)
+            let result = self.regex.match(self.subject, from: start, self.matchData, context)
             switch result {
             case 0...:
                 return true

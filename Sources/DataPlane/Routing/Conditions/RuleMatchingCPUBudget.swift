@@ -53,12 +53,17 @@ package final class RuleMatchingCPUBudget {
         self.previouslyUsedNanoseconds + (self.startCPUNanoseconds.map { Self.cpuTime() - $0 } ?? 0)
     }
 
+    /// Makes sure that the work from now on is measured.
+    func startClock() {
+        if self.startCPUNanoseconds == nil { self.checkCPUTimeLimit() }
+    }
+
     /// Charges one regex match to the request's CPU budget and returns whether the match may run.
     func tryChargeRegexMatch() -> Bool { self.tryChargeSteps(Self.stepsPerRegexMatch) }
 
     /// Charges the request's CPU budget for trying a regex at `startOffsetCount` positions, and returns whether the search may run.
     func tryChargeRegexSearch(startOffsetCount: Int) -> Bool {
-        if self.startCPUNanoseconds == nil { self.checkCPUTimeLimit() }
+        self.startClock()
         return self.tryChargeSteps(startOffsetCount * Self.stepsPerRegexStartOffset)
     }
 

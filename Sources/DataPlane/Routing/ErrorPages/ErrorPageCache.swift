@@ -44,9 +44,8 @@ package final class ErrorPageCache: Sendable {
         guard bytes.count <= self.maxPageFileSize else {
             throw ErrorPageLoadError("\(path): is larger than 1 MiB; reduce the size of the error page")
         }
-        guard let text = String(validating: TextFileNormalizer.convertedToUTF8(of: bytes) ?? bytes, as: UTF8.self)
-        else {
-            throw ErrorPageLoadError("\(path): is not valid UTF-8; save it as UTF-8")
+        guard let text = TextFile.decode(bytes) else {
+            throw ErrorPageLoadError("\(path): \(TextFile.encodingError)")
         }
         switch format {
         case .html: return ErrorPageTemplate(text, format: .html)

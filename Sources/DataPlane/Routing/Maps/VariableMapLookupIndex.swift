@@ -122,7 +122,8 @@ struct VariableMapLookupIndex: Sendable {
                 guard case .template(let template) = self.values[value], template.usesCaptures else {
                     return self.lookupResult(forValueAt: value)
                 }
-                return .value(self.values[value], groups: regex.captureRanges(Array(key)))
+                guard let groups = regex.captureRanges(Array(key), within: budget) else { return .overBudget }
+                return .value(self.values[value], groups: groups)
             }
             return .none
         }

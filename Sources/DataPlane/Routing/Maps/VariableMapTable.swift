@@ -66,13 +66,9 @@ package final class VariableMapTable: Sendable {
     {
         let file = VariableMapFile(path: path, kind: kind, ignoresCase: ignoresCase)
         do throws(VariableMapLoadError) {
-            let (index, content) = try self.readAndParse(file)
+            let (index, content, text) = try self.readAndParse(file)
             ParsedVariableMapFileCache.shared.store(index, of: file, FileChangeStamp(content.fileStatus))
-            let warning = TextFileNormalizer.encodingWarning(
-                for: TextFileNormalizer.convertedToUTF8(of: content.bytes) ?? content.bytes,
-                path: path
-            )
-            return warning.map { [ReferencedFileDiagnostic($0, isWarning: true)] } ?? []
+            return text.encodingWarning(path: path).map { [ReferencedFileDiagnostic($0, isWarning: true)] } ?? []
         } catch {
             return [ReferencedFileDiagnostic(error.description)]
         }
@@ -86,7 +82,7 @@ package final class VariableMapTable: Sendable {
     }
 
     private static func readAndParse(_ file: VariableMapFile) throws(VariableMapLoadError) -> (
-        index: VariableMapLookupIndex, content: FileContents
+        index: VariableMapLookupIndex, content: FileContents, text: TextFile
     ) {
         let path = file.path
         let content: FileContents
@@ -100,9 +96,12 @@ package final class VariableMapTable: Sendable {
                 "\(path): is larger than \(self.maxFileSize >> 20) MiB; split it into several map files"
             )
         }
+        guard let text = TextFile(content.bytes) else {
+            throw VariableMapLoadError("\(path): \(TextFile.encodingError)")
+        }
         do throws(VariableMapLoadError) {
-            let entries = try VariableMapFileParser.entries(of: content.bytes)
-            return (try VariableMapLookupIndex(entries, file.kind, ignoresCase: file.ignoresCase), content)
+            let entries = try VariableMapFileParser.entries(of: text)
+            return (try VariableMapLookupIndex(entries, file.kind, ignoresCase: file.ignoresCase), content, text)
         } catch {
             throw VariableMapLoadError("\(path):\(error.description)")
         }
@@ -127,20 +126,14 @@ enum VariableMapFileParser {
     }
 
     /// The entries of a file; empty lines and those that begin with `#` are left out.
-    static func entries(of bytes: [UInt8]) throws(VariableMapLoadError) -> some Collection<VariableMapEntry> {
-        let bytes = TextFileNormalizer.normalized(bytes)
-        var start = 0
+    static func entries(of file: TextFile) throws(VariableMapLoadError) -> some Collection<VariableMapEntry> {
+        let bytes: [UInt8] = file.bytes
         var positions: [EntryOffsets] = []
-        var line: Int32 = 0
-        while start < bytes.count {
-            var end = start
-            while end < bytes.count, bytes[end] != 0x0A { end += 1 }
-            line += 1
-            if let position = self.locateKeyAndValue(in: start..<end, of: bytes, lineNumber: line) {
+        for (index, line) in file.lines.enumerated() {
+            if let position = self.locateKeyAndValue(in: line.indices, of: bytes, lineNumber: Int32(index + 1)) {
                 try self.validateEntry(position.entry(in: bytes))
                 positions.append(position)
             }
-            start = end + 1
         }
         return positions.lazy.map { $0.entry(in: bytes) }
     }
@@ -172,5 +165,5 @@ enum VariableMapFileParser {
         }
     }
 
-    private static func isSpace(_ byte: UInt8) -> Bool { byte == 0x20 || byte == 0x09 || byte == 0x0D }
+    private static func isSpace(_ byte: UInt8) -> Bool { byte == 0x20 || byte == 0x09 }
 }

@@ -4,7 +4,7 @@ package import HTTPWire
 /// The compiled templates of a route whose settings use request variables.
 package final class RouteInterpolationTemplates: Sendable {
     package struct Expansion {
-        /// Whether the request must be rejected because the expanded host or path is invalid.
+        /// Whether the request must be rejected because its expanded host or path is invalid or too costly.
         package var isRejected = false
         /// The expanded request changes, which replace the route's static ones.
         package var requestChanges: UpstreamRequestChanges?
@@ -78,10 +78,13 @@ package final class RouteInterpolationTemplates: Sendable {
     /// Expands the templates for a request.
     ///
     /// `requestID` is used only if ``needsRequestID`` is true.
-    package func expand(_ request: RequestView, requestID: String) -> Expansion {
+    package func expand(_ request: RequestView, requestID: String, budget: RuleMatchingCPUBudget) -> Expansion {
+        var isAborted: Bool = false
         let groups = self.pathRegex.map { regex in
             let path = DecodedTextWithRawOffsets(path: request.path)
-            return RegexCaptures(regex.captureRanges(path.normalizedBytes), in: path)
+            let ranges: [Range<Int>]? = regex.captureRanges(path.normalizedBytes, within: budget)
+            isAborted = ranges == nil
+            return RegexCaptures(ranges ?? [], in: path)
         }
         var requestID = requestID
         if self.route.keepsClientRequestID {
@@ -95,7 +98,7 @@ package final class RouteInterpolationTemplates: Sendable {
         // Expand the response header templates first, because a rejected request's response also gets those headers.
         expansion.responseChanges = self.responseHeaders?.expandedEdits(using: values)
         expansion.isRejected =
-            !self.expandTemplates(using: values, into: &expansion)
+            !self.expandTemplates(using: values, into: &expansion) || isAborted
             || request.mapEvaluator?.budget.isRouteMatchAborted == true
         return expansion
     }

@@ -1,11 +1,11 @@
 /// Extracts the literal prefix that every match of a regex must start with.
 ///
 /// Comparing the prefix first skips most regexes in a long list.
-enum RegexLiteralPrefix {
+package enum RegexLiteralPrefix {
     /// Returns the literal bytes that every match of `pattern` starts with; may be empty.
     ///
     /// `isUnanchored` means the regex may match anywhere in a value.
-    static func extract(from pattern: String, isUnanchored: Bool) -> [UInt8] {
+    package static func extract(from pattern: String, isUnanchored: Bool) -> [UInt8] {
         let pattern = Array(pattern.utf8)
         let isAnchored = pattern.first == UInt8(ascii: "^")
         // An unanchored regex, or one with `|`, has no guaranteed literal prefix. Inline options such as (?i) are
