@@ -1,3 +1,4 @@
+import Base
 import Testing
 
 @testable import Auth
@@ -59,7 +60,7 @@ struct PasswordTests {
             bob:\(Self.hashes[1])
             alice:{PLAIN}other
             """
-        let table = try PasswordTable(file: Array(text.utf8))
+        let table = try PasswordTable(file: #require(TextFile(Array(text.utf8))))
         #expect(table.userCount == 2)
         let password = Array("correct horse".utf8)
         #expect(table.check(BasicCredentials(user: "alice", password: password)) == .valid)
@@ -70,10 +71,9 @@ struct PasswordTests {
     }
 
     @Test("an error gives the line number but not the secret", arguments: ["carol", ":x", "carol:hunter2"])
-    func badLine(line: String) {
-        let error = #expect(throws: PasswordTable.ParseError.self) {
-            try PasswordTable(file: Array("# x\n\(line)\n".utf8))
-        }
+    func badLine(line: String) throws {
+        let file = try #require(TextFile(Array("# x\n\(line)\n".utf8)))
+        let error = #expect(throws: PasswordTable.ParseError.self) { try PasswordTable(file: file) }
         #expect(error?.line == 2)
         #expect(error?.message.contains("hunter2") == false)
     }

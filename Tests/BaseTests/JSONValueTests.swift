@@ -22,9 +22,13 @@ struct JSONValueTests {
         #expect(["2", "2.0", "2e1", "2.5", "1e30"].map { self.parse($0)?.integer } == [2, 2, 20, nil, nil])
     }
 
-    @Test("a byte order mark, trailing commas and duplicate keys are tolerated")
+    @Test("trailing commas and duplicate keys are tolerated")
     func leniency() {
-        #expect(self.parse("\u{FEFF}" + #"{"a": [true, null,], "a": 2,}"#)?.serialized == #"{"a":[true,null]}"#)
+        #expect(self.parse(#"{"a": [true, null,], "a": 2,}"#)?.serialized == #"{"a":[true,null]}"#)
+    }
+
+    @Test func aDocumentMayHaveAByteOrderMark() {
+        #expect(JSONValue.decodeObject(document: Array("\u{FEFF}{\"a\": true}".utf8)) == ["a": .bool(true)])
     }
 
     @Test(

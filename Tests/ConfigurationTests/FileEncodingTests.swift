@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test func invalidUTF16IsReported() {
-        let message = "apus.yaml:1:1: error: is not valid UTF-16; save the file as UTF-8"
+        let message = "apus.yaml:1:1: error: is not UTF-8 text; save the file as UTF-8"
         for end in [[0x20], [0x00, 0xD8]] as [[UInt8]] {
             do throws(ConfigurationErrors) {
                 _ = try load(bytes: Self.units("\u{FEFF}" + Self.text, isBigEndian: false) + end)

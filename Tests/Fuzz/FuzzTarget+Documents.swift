@@ -2,7 +2,6 @@ import Base
 import FoundationEssentials
 import Gossip
 import Rollouts
-import SharedTables
 import Statistics
 import TestSupport
 
@@ -11,13 +10,14 @@ import TestSupport
 @testable import Cluster
 @testable import Cryptography
 @testable import Routing
+@testable import SharedTables
 @testable import TLS
 
 /// The parsers of stored files, tokens and certificates.
 extension FuzzTarget {
     static let storedFiles = Self(name: "stored-files") {
         func read(_ name: String) throws -> [UInt8] {
-            Array(try Data(contentsOf: URL(filePath: release.path(of: name))))
+            Array(try Data(contentsOf: URL(filePath: Release.previous.path(of: name))))
         }
         let lines = try ["kept/overrides-Lone_node.1", "stored/state/additions-lb", "stored/state/certificates-lb"]
             .flatMap { try read("\($0).txt").split(separator: 10).dropFirst().dropLast().map { Array($0) } }
@@ -43,9 +43,10 @@ extension FuzzTarget {
                 IssuedCertificate(record: content), ClusterACMEAccount(record: content), ACMEOrderState(record: content)
             )
         }
+        var reader = TableFileReader(size: input.count) { Array(input[$0]) }
         let results: [Bool] = [
             !overrides.isEmpty, !records.isEmpty, (try? ClusterKeyFile.parse(input, fileName: "key")) != nil,
-            SharedTable(entries: 100, bytes: 1 << 20, seed: 1).mergeEntries(fromFile: input, now: 1),
+            (try? SharedTable(entries: 100, bytes: 1 << 20, seed: 1).mergeEntries(from: &reader, now: 1)) == .intact,
             BinaryPacker.decode(RolloutHistory.self, in: input) != nil,
             BinaryPacker.decode(NodeReport.self, in: input) != nil,
             BinaryPacker.decode(ConfigurationBundle.self, in: input) != nil,

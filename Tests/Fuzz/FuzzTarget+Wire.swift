@@ -98,7 +98,7 @@ extension FuzzTarget {
 
     /// Opens a datagram of an insecure cluster, and gives its payload to a running member as a packet and as a request.
     static let gossip = Self(name: "gossip") {
-        try release.lines(of: "packets/insecure.txt").map { hex($0.split(separator: " ")[2]) }
+        try Release.previous.lines(of: "packets/insecure.txt").map { hex($0.split(separator: " ")[2]) }
     } parse: { input in
         var network = GossipTestNetwork(seed: 1)
         for index in 0..<2 { _ = network.add("lb-\(index + 1)", seeds: [0]) }

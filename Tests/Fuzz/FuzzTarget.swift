@@ -1,5 +1,3 @@
-import TestSupport
-
 /// A parser to fuzz, with valid inputs to start from.
 ///
 /// Any input may be rejected. A trap, a memory error, or exceeding the time or memory limit is a finding.
@@ -23,6 +21,4 @@ struct FuzzTarget: Sendable, CustomStringConvertible {
         return stride(from: 0, to: values.count, by: 2).map { UInt8(values[$0] << 4 | values[$0 + 1]) }
     }
 
-    /// The newest recorded release, whose files serve as seeds.
-    static var release: Release { Release.allCases[Release.allCases.count - 1] }
 }

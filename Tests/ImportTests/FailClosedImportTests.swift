@@ -135,7 +135,6 @@ import Testing
             ("server { error_log /a.log; location / { RULES PASS } }", "standard error"),
             ("server { listen 81 setfib=1; location / { RULES PASS } }", "setfib=1 of"),
             ("server { location @unused { mystery 1; } location / { RULES PASS } }", "mystery"),
-            ("server { location / { add_header A \u{FFFD}; PASS } }", "UTF-8"),
             (
                 "server { root /srv; location / { if (-f $uri.html) { rewrite (.*) $1.html break; } if (!-f $request_filename) { PASS } } }",
                 "assumed to be missing"
@@ -166,7 +165,6 @@ import Testing
             "server { location / { set_real_ip_from 10.0.0.9; if ($remote_addr !~ ^10) { return 403; } PASS } }",
             "geo $a { 10.0.0.0/8 1; } server { location / { set_real_ip_from 10.0.0.9; if ($a) { return 403; } PASS } }",
             "server { location / { set_real_ip_from 10.0.0.9; satisfy any; RULES auth_basic a; auth_basic_user_file /users; PASS } }",
-            "server { location /\u{FFFD} { deny all; } location / { PASS } }",
         ]
     )
     func closedServers(text: String) throws {

@@ -21,7 +21,7 @@ import Testing
     /// The script that a path runs, or the status that it gets instead.
     private func result(_ path: String, _ imported: Imported) throws -> String {
         let listener = try #require(imported.configuration.listeners.last)
-        let route = try #require(listener.routes.first { $0.matches(path: path) })
+        let route = try #require(listener.routes.first { RouteLookup([$0]).matches(0, path: path) })
         if case .respond(let response) = route.target { return "\(response.status)" }
         if route.restrictsAccess { return "protected" }
         guard let application = route.fastCGIByPool.values.first else { return "other" }

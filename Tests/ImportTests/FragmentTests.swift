@@ -42,12 +42,12 @@ import Testing
             # Envoy health check
             health_checks:
             - timeout: 1s
-            interval: 5s
-            healthy_threshold: 1
-            unhealthy_threshold: 3
-            http_health_check:
-            path: /health
-            expected_statuses: [200]
+              interval: 5s
+              healthy_threshold: 1
+              unhealthy_threshold: 3
+              http_health_check:
+                path: /health
+                expected_statuses: [200]
             """
         let check = """
                 health_check:

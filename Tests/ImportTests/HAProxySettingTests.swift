@@ -54,13 +54,13 @@ import Testing
         #expect(response.status == 200 && imported.yaml.contains(#"body: "User-agent: *\n""#), "\(imported.yaml)")
     }
 
-    @Test("byte order marks, trailing spaces and doubled CRs do not change the result")
+    @Test("byte order marks, trailing spaces and CRLF do not change the result")
     func untidyFiles() throws {
         let text = "frontend a\n mode http\n bind :80\n default_backend b\nbackend b\n errorfile 503 /a.http\n"
         let page = "HTTP/1.0 200 OK\nContent-Type: text/plain\n\nbody"
         let clean = try haproxy(text, others: ["/a.http": page])
         let untidy = try haproxy(
-            text.replacing("\n", with: "\r\r\n"),
+            "\u{FEFF}" + text.replacing("\n", with: "\r\n"),
             others: ["/a.http": "\u{FEFF}" + page.replacing("\n", with: " \n")]
         )
         #expect(untidy.yaml == clean.yaml)

@@ -18,7 +18,7 @@ extension CRLStore {
 
     private init(path: String, _ caCertificates: [NIOSSLCertificate], of file: String) throws(TLSFileError) {
         let content = try TLSFileContents(path: path, maxSize: Self.maxFileSize)
-        let bytes = Self.isDER(content.bytes) ? content.bytes : PEMNormalizer.normalized(content.bytes)
+        let bytes = Self.isDER(content.bytes) ? content.bytes : try PEMText(content.bytes, file: path).bytes
         try self.init(bytes, path: path, caCertificates, of: file)
     }
 

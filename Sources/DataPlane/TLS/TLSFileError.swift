@@ -15,6 +15,10 @@ package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible
     /// The file name followed by the message.
     package var description: String { "\(self.file): \(self.message)" }
 
+    static func noCertificate(_ file: String) -> TLSFileError {
+        TLSFileError(file, "contains no PEM certificate; it needs a complete -----BEGIN CERTIFICATE----- block")
+    }
+
     /// Returns the error, with a remedy, for a failed read with this errno.
     static func unreadable(_ file: String, errno code: CInt) -> TLSFileError {
         let error: FileReadError = .system(code)

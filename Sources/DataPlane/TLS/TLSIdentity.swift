@@ -24,7 +24,7 @@ package struct TLSIdentity: Sendable {
         self.files = files
         self.chain = try Self.readChain(of: files.certificatePath)
         self.key = try Self.readPrivateKey(of: files.privateKeyPath)
-        guard let leaf = self.chain.first else { throw Self.noCertificateError(files.certificatePath) }
+        guard let leaf = self.chain.first else { throw .noCertificate(files.certificatePath) }
         self.coveredNames = leaf.hostNames
         (self.notAfter, self.keyType) = (Int(leaf.notValidAfter), leaf.keyType)
         try self.verifyKeyMatchesCertificate()
@@ -44,7 +44,7 @@ package struct TLSIdentity: Sendable {
 
     private init?(displayName name: String, chain: [UInt8], key: [UInt8]) {
         guard let chain = try? NIOSSLCertificate.all(inPEM: chain), let leaf = chain.first,
-            let key = try? NIOSSLPrivateKey(bytes: PEMNormalizer.normalized(key), format: .pem)
+            let key = try? PEMText(key, file: name).privateKey()
         else { return nil }
         self.files = CertificateFiles(certificatePath: name, privateKeyPath: name)
         self.chain = chain
@@ -58,23 +58,12 @@ package struct TLSIdentity: Sendable {
 
     /// Reads the certificates of a PEM file, which must contain at least one.
     package static func readChain(of path: String) throws(TLSFileError) -> [NIOSSLCertificate] {
-        let content = try TLSFileContents(path: path)
-        let chain = (try? NIOSSLCertificate.all(inPEM: content.bytes)) ?? []
-        guard !chain.isEmpty else { throw self.noCertificateError(path) }
-        return chain
+        try NIOSSLCertificate.all(inPEM: TLSFileContents(path: path).bytes, file: path)
     }
 
     /// The private key of a PEM file.
     static func readPrivateKey(of path: String) throws(TLSFileError) -> NIOSSLPrivateKey {
-        let content = try TLSFileContents(path: path)
-        guard let key = try? NIOSSLPrivateKey(bytes: PEMNormalizer.normalized(content.bytes), format: .pem) else {
-            throw TLSFileError(path, "contains no readable PEM private key; use one without a passphrase")
-        }
-        return key
-    }
-
-    private static func noCertificateError(_ path: String) -> TLSFileError {
-        TLSFileError(path, "contains no PEM certificate; it needs a complete -----BEGIN CERTIFICATE----- block")
+        try PEMText(TLSFileContents(path: path).bytes, file: path).privateKey()
     }
 
     /// Verifies that the key matches the certificate by building a TLS context from both.
@@ -195,10 +184,7 @@ extension InMemoryBackendTLSMaterial {
     var trustAnchors: [NIOSSLCertificate]? {
         get throws(TLSFileError) {
             guard let text = self.caCertificates else { return nil }
-            guard let all = try? NIOSSLCertificate.all(inPEM: text), !all.isEmpty else {
-                throw TLSFileError(self.name, "contains no PEM CA certificate; add one")
-            }
-            return all
+            return try NIOSSLCertificate.all(inPEM: text, file: self.name)
         }
     }
 }

@@ -55,9 +55,6 @@ package struct ImportDiagnostic: Hashable, Sendable {
     /// The advice for a proxy that passed on any Upgrade protocol.
     static let upgradeAdvice: String =
         "Apus upgrades only to WebSocket: list other protocols, such as spdy/3.1 or tcp, in 'upgrades'"
-
-    /// The advice for a directive with bytes that were replaced by U+FFFD.
-    static let encodingAdvice: String = "this text is not valid UTF-8: convert the file with iconv and import again"
 }
 
 /// Collects diagnostics about directives that could not be imported exactly.

@@ -118,21 +118,14 @@ package struct Importer {
     }
 
     private func readSourceFile(_ path: String) throws(Failure) -> SourceFile {
+        let bytes: [UInt8]
         do throws(ConfigurationFileReadError) {
-            return SourceFile(name: path, bytes: try environment.readFile(at: path))
+            bytes = try environment.readFile(at: path)
         } catch {
             let reason =
                 if case .failure(let reason) = error { reason } else { "is a directory; specify its files instead" }
             throw Failure(lines: ["\(path):1: error: cannot be read: \(reason)"])
         }
+        return try SourceFile(name: path, bytes: bytes)
     }
-}
-
-/// A configuration file to import.
-struct SourceFile {
-    /// The path as given on the command line or in an include.
-    var name: String
-    var bytes: [UInt8]
-
-    var text: String { YAMLDocument.lenientlyDecodedText(of: bytes) }
 }

@@ -39,6 +39,16 @@ import Testing
         #expect(listed(list) == [true, false, false, false])
     }
 
+    @Test("a list with appended UTF-16 is rejected, and the entries stay")
+    func mixedEncodings() throws {
+        let list = IPBlocklist()
+        try list.replaceEntries(Array("192.0.2.7".utf8))
+        let error = #expect(throws: IPBlocklist.LoadError.self) {
+            try list.replaceEntries(Array("10.0.0.1\n10.0.0.2\n".utf8) + "203.0.113.1".utf8.flatMap { [$0, 0] })
+        }
+        #expect(error?.message == TextFile.encodingError && listed(list) == [true, false, false, false])
+    }
+
     @Test("a blank download keeps the entries, and a comment clears them", arguments: ["", " \r\n", "\u{FEFF}"])
     func blankDownload(text: String) throws {
         let list = IPBlocklist()
@@ -61,7 +71,8 @@ import Testing
     }
 
     @Test(arguments: [
-        "192.0.2.5-192.0.2.9", "192.0.2.5 \u{2013} 192.0.2.9", "10.0.0.1, 192.0.2.7", "192.0.2.0 255.255.255.224",
+        "192.0.2.5 \u{2013} 192.0.2.9", "10.0.0.1, \u{200B}192.0.2.7",
+        "192.0.2.5-192.0.2.9", "10.0.0.1, 192.0.2.7", "192.0.2.0 255.255.255.224",
         "192.0.2.0/255.255.255.0", "192.0.2.0 /24", "192.0.2.7\u{A0}", "\"192.0.2.7\",scanner", "192.0.2.7 - scanner",
         "192.0.2.7\t5", "1,cscli,Ip:192.0.2.7,x,ban\r2,cscli,Ip:203.0.113.1,x,captcha",
     ])

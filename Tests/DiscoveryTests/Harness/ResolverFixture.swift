@@ -23,7 +23,7 @@ final class ResolverFixture: Sendable {
     ) throws {
         var template = Array("/tmp/apus-names-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else { throw TestFailure("mkdtemp: \(errno)") }
-        directory = CStringDecoder.string(template)
+        directory = String(nulTerminated: template)
         self.servers = servers
         var settings = Configuration.ResolverSettings()
         settings.nameServers = servers.map(\.endpoint)

@@ -82,7 +82,7 @@ private final class OnDemandSite: Sendable {
 
     func save() throws {
         let file = StateFile(path: "\(self.ca.directory.path)/domains-one.bin", maxSize: .max, ifUnreadable: .protect)
-        try #require(file.replace(with: self.table.shared.serializedFile) == nil)
+        try #require(file.replace(with: Array(self.table.shared.fileContents.joined())) == nil)
     }
 
     func run(tls: String = "", listener: String = "", _ body: (RunningNode) async throws -> Void) async throws {
@@ -319,7 +319,9 @@ struct OnDemandTests {
         let path = "\(site.ca.directory.path)/domains-one.bin"
         // The node rewrites a damaged file at its start, which a directory at the temporary path prevents.
         let file = StateFile(path: path, maxSize: .max, ifUnreadable: .protect)
-        try #require(file.replace(with: site.table.shared.serializedFile + Array(repeating: 1, count: 64)) == nil)
+        try #require(
+            file.replace(with: Array(site.table.shared.fileContents.joined()) + Array(repeating: 1, count: 64)) == nil
+        )
         try #require(mkdir(path + ".new", 0o700) == 0)
         try await serve(yaml: site.yaml()) { node in
             try node.warnings.wait { $0.contains { $0.contains("recent changes will be lost on restart") } }

@@ -38,7 +38,7 @@ struct OrderedCertificateTests {
         _ = try directory.write("certificates-one.txt", kept(key, of: authority))
         let backend = try Backend.responding()
         let yaml = """
-            certificates: {authority: {url: "\(authority)"}}
+            certificates: {acme_server: {url: "\(authority)"}}
             node: {name: one, state_directory: \(directory.path)}
             listeners:
               web: {address: "127.0.0.1:0", tls: {auto: [a.example, b.example]}, pool: main}

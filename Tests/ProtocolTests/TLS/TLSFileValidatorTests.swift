@@ -22,20 +22,35 @@ struct TLSFileValidatorTests {
         TLSFileValidator.problems(of: file, now: Int(time(nil)) + days * 86_400, isStrict: strict)
     }
 
-    @Test("pasted and concatenated PEM blocks are read, except in comments")
+    @Test("concatenated PEM files are read, except for comments")
     func untidyPEM() throws {
         try issued { testCA, issued in
             let clean = try PrivateDirectory.text(at: issued.certificate)
             let files: [(text: String, count: Int)] = [
                 (clean + "  " + clean.replacing("\n", with: "\n  "), 2),
-                (String(clean.dropLast()) + clean, 2),
-                (clean + clean.replacing("\n", with: " "), 2),
-                (clean + clean.map { "\($0)\0" }.joined(), 2),
+                (String(repeating: "\u{FEFF}" + clean.replacing("\n", with: "\r\n"), count: 2), 2),
                 (clean + "# " + clean, 1),
             ]
             for file in files {
                 let path = try testCA.directory.write("untidy.pem", file.text)
                 #expect(try TLSIdentity.readChain(of: path).count == file.count)
+            }
+        }
+    }
+
+    @Test("a chain is rejected if one of its blocks would be skipped")
+    func malformedPEM() throws {
+        try issued { _, issued in
+            let clean = try PrivateDirectory.text(at: issued.certificate)
+            let utf16 = Array("\u{FEFF}\(clean)".utf16).withUnsafeBytes { Array($0) }
+            let texts = [
+                String(clean.dropLast()) + clean, clean + clean.replacing("\n", with: " "),
+                clean + clean.replacing("-----BEGIN", with: "\u{2014}BEGIN"),
+            ]
+            #expect(try PEMText(utf16, file: "a").certificates().count == 1)
+            let ascii = Array(String(repeating: clean, count: 2).utf8)
+            for bytes in texts.map({ Array($0.utf8) }) + [ascii + utf16, utf16 + ascii] {
+                #expect(throws: TLSFileError.self) { try PEMText(bytes, file: "a").certificates() }
             }
         }
     }

@@ -61,14 +61,6 @@ package struct YAMLDocument: Sendable {
         return document
     }
 
-    /// Decodes a file leniently, replacing invalid bytes, which mostly occur in comments.
-    package static func lenientlyDecodedText(of bytes: [UInt8]) -> String {
-        let text = String(decoding: TextFileNormalizer.convertedToUTF8(of: bytes) ?? bytes, as: UTF8.self)
-        guard text.utf8.contains(UInt8(ascii: "\n")) else { return text.replacing("\r", with: "\n") }
-        // Also handle CR CR LF, which results from converting a file to CRLF twice.
-        return text.replacing("\r\r\n", with: "\n").replacing("\r\n", with: "\n")
-    }
-
     private struct Reader {
         let report: ValidationReport
         /// Anchored values by name, each with its node count.

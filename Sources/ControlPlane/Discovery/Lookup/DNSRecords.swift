@@ -112,7 +112,7 @@ struct DNSRecords: Sendable, Equatable {
         guard data.count > start, let first = message.baseAddress, let name = data.baseAddress else { return nil }
         var text = [CChar](repeating: 0, count: Int(NS_MAXDNAME))
         guard ns_name_uncompress(first, first + message.count, name + start, &text, text.count) > 0 else { return nil }
-        return CStringDecoder.string(text).lowercased()
+        return String(nulTerminated: text).lowercased()
     }
 
     /// Parses an SRV record: priority, weight and port precede the target (RFC 2782).

@@ -104,7 +104,7 @@ extension Resolver {
     private static var localHostname: String {
         var name = [CChar](repeating: 0, count: 256)
         guard gethostname(&name, name.count - 1) == 0 else { return "" }
-        return CStringDecoder.string(name)
+        return String(nulTerminated: name)
     }
 
     private var effectiveSettings: NameServerSettings {

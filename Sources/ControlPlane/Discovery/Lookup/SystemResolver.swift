@@ -52,16 +52,31 @@ final class SystemResolver: Sendable {
             state.waitersByHostname[name, default: [:]][state.lastWaiterID] = continuation
             return (state.lastWaiterID, isFirst)
         }
-        if isFirst { queue.submit { self.resolve(name) } }
+        if isFirst, !queue.submit({ self.resolve(name) }) {
+            // No thread can be started, so the waiters get the last result, and the next caller tries again.
+            let (waiters, addresses) = state.withLock { state in
+                (state.waitersByHostname.removeValue(forKey: name) ?? [:], Self.lastAddresses(of: name, in: state))
+            }
+            for waiter in waiters.values { waiter.resume(returning: addresses) }
+        }
         return waiter
     }
 
     private func timeOutWaiter(id waiterID: Int, for hostname: String) {
-        let (continuation, found) = state.withLock { state in
-            (state.waitersByHostname[hostname]?.removeValue(forKey: waiterID), state.cachedResults[hostname])
+        let (continuation, addresses) = state.withLock { state in
+            (
+                state.waitersByHostname[hostname]?.removeValue(forKey: waiterID),
+                Self.lastAddresses(of: hostname, in: state)
+            )
         }
-        let isFresh = found.map { $0.time.duration(to: .now) < Self.staleResultRetention } ?? false
-        continuation?.resume(returning: isFresh ? found?.addresses ?? [] : [])
+        continuation?.resume(returning: addresses)
+    }
+
+    /// Returns the result of the last lookup, unless it is too old.
+    private static func lastAddresses(of name: String, in state: State) -> [ScopedIPAddress] {
+        guard let found = state.cachedResults[name], found.time.duration(to: .now) < Self.staleResultRetention
+        else { return [] }
+        return found.addresses
     }
 
     // MARK: Worker threads
@@ -98,7 +113,7 @@ final class SystemResolver: Sendable {
             let size = socklen_t(text.count)
             // Convert the address to a string first, because that form includes the interface of a link-local address.
             if getnameinfo(info.ai_addr, info.ai_addrlen, &text, size, nil, 0, NI_NUMERICHOST) == 0,
-                let address = ScopedIPAddress(CStringDecoder.string(text)), !found.contains(address)
+                let address = ScopedIPAddress(String(nulTerminated: text)), !found.contains(address)
             {
                 found.append(address)
             }

@@ -23,7 +23,8 @@ package struct JWKSet: Sendable, Equatable {
 
     /// Parses a JWK Set or a single JWK, skipping keys of unsupported types.
     package init(document: [UInt8]) throws(ParseError) {
-        guard let object = JSONValue.decodeObject(document) else {
+        guard let text = TextFile(document) else { throw ParseError(message: TextFile.encodingError) }
+        guard let object = JSONValue.decodeObject(text.bytes) else {
             throw ParseError(message: "is not a JSON object; provide a JWK Set, such as {\"keys\": [...]}")
         }
         let listed: [JSONValue]

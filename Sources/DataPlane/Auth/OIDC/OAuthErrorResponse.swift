@@ -9,7 +9,7 @@ package struct OAuthErrorResponse {
     /// Parses a provider's error response; nil if the response indicates success.
     package init?(status: Int, body: [UInt8]) {
         self.status = status
-        code = JSONValue.decodeObject(body)?["error"]?.string.map(OIDCError.sanitizedErrorCode)
+        code = JSONValue.decodeObject(document: body)?["error"]?.string.map(OIDCError.sanitizedErrorCode)
         if status == 200, code == nil { return nil }
     }
 

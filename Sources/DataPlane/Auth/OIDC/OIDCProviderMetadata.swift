@@ -52,7 +52,7 @@ package struct OIDCProviderMetadata: Sendable, Equatable {
     }
 
     package init(document: [UInt8], for client: Route.OIDC.Client) throws(OIDCError) {
-        guard let metadata = JSONValue.decodeObject(document), let issuer = metadata["issuer"]?.string else {
+        guard let metadata = JSONValue.decodeObject(document: document), let issuer = metadata["issuer"]?.string else {
             throw .unavailable("the discovery document is not a JSON object with an issuer")
         }
         guard !issuer.contains("{tenantid}") else {

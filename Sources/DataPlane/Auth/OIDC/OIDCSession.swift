@@ -15,7 +15,7 @@ package struct OIDCTokenResponse: Sendable, Equatable {
         if let failure = OAuthErrorResponse(status: status, body: body) {
             throw failure.oidcError(isTokenRefresh: isTokenRefresh)
         }
-        guard let response = JSONValue.decodeObject(body), response["error"] ?? .null == .null else {
+        guard let response = JSONValue.decodeObject(document: body), response["error"] ?? .null == .null else {
             throw .unavailable("the provider returned an invalid token response")
         }
         func token(_ name: String) -> String? {
@@ -116,7 +116,7 @@ package struct OIDCSession: BinaryPackable, Sendable {
     package private(set) var idToken = ""
     /// The claim names in the last UserInfo response and access token, so that a token refresh can detect removed claims.
     ///
-    /// Both lists are empty if the session was read from a cookie or stored by an older release.
+    /// Both lists are empty if the session was read from a cookie or stored without them.
     private var claimNamesBySource: (userInfo: [String], accessToken: [String]) = ([], [])
 
     package init() {}

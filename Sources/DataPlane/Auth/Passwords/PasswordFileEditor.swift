@@ -1,22 +1,19 @@
-import Base
+package import Base
 
 /// Edits one user in an `htpasswd` file, preserving the other lines.
 package enum PasswordFileEditor {
     /// Sets or removes a user's password.
     ///
     /// - Parameters:
-    ///   - fileContents: The current contents, in the format of ``PasswordTable``.
+    ///   - file: The current contents, in the format of ``PasswordTable``.
     ///   - user: The user name.
     ///   - hash: The new hash; nil removes the user.
     /// - Returns: The new contents; nil if the user to remove does not exist.
-    package static func updating(_ fileContents: [UInt8], user: String, hash: PasswordHash?) -> [UInt8]? {
+    package static func updating(_ file: TextFile, user: String, hash: PasswordHash?) -> [UInt8]? {
         let linePrefix = Array("\(user):".utf8)
         var exists = false
         var lines: [[UInt8]] = []
-        for line in TextFileNormalizer.normalized(fileContents).split(
-            separator: UInt8(ascii: "\n"),
-            omittingEmptySubsequences: false
-        ) {
+        for line in file.lines {
             guard line.starts(with: linePrefix) else {
                 lines.append(Array(line))
                 continue
@@ -26,7 +23,6 @@ package enum PasswordFileEditor {
             exists = true
         }
         guard exists || hash != nil else { return nil }
-        if lines.last?.isEmpty == true { lines.removeLast() }
         if !exists, let hash { lines.append(linePrefix + Array(hash.encodedHash.utf8)) }
         return lines.reduce(into: []) { $0 += $1 + [UInt8(ascii: "\n")] }
     }

@@ -96,7 +96,7 @@ package struct PasswordHash: Sendable, Hashable {
         let bytes = salt.map { CChar(truncatingIfNeeded: $0) }
         guard crypt_gensalt_rn("$2y$", UInt(cost), bytes, CInt(bytes.count), &setting, CInt(setting.count)) != nil
         else { return nil }
-        let text = String(decoding: setting.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        let text = String(nulTerminated: setting)
         return PasswordHash(String(decoding: cryptHash(password, setting: text), as: UTF8.self))
     }
 

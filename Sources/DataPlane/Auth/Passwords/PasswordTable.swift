@@ -1,4 +1,4 @@
-import Base
+package import Base
 
 /// User names and password hashes, as in an `htpasswd` file.
 package struct PasswordTable: Sendable, Equatable {
@@ -29,12 +29,8 @@ package struct PasswordTable: Sendable, Equatable {
     /// Parses one `NAME:HASH` per line.
     ///
     /// A second `:` ends the hash, and `#` starts a comment.
-    package init(file bytes: [UInt8]) throws(ParseError) {
-        let lines = TextFileNormalizer.normalized(bytes).split(
-            separator: UInt8(ascii: "\n"),
-            omittingEmptySubsequences: false
-        )
-        for (number, line) in lines.enumerated() {
+    package init(file: TextFile) throws(ParseError) {
+        for (number, line) in file.lines.enumerated() {
             guard let first = line.first(where: { $0 != UInt8(ascii: " ") }), first != UInt8(ascii: "#") else {
                 continue
             }

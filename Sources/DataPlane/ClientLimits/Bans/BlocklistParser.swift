@@ -14,17 +14,16 @@ struct BlocklistParser {
     /// The number of the current line, or nil in a JSON document.
     private var lineNumber: Int?
 
-    init(_ bytes: [UInt8]) throws(IPBlocklist.LoadError) {
-        let bytes = TextFileNormalizer.normalized(bytes)
-        if !self.addJSON(bytes[...]) { try self.addLines(bytes) }
+    init(_ file: TextFile) throws(IPBlocklist.LoadError) {
+        if !self.addJSON(file.bytes[...]) { try self.addLines(file) }
         if self.warningCount > Self.maxWarnings {
             self.warnings.append("\(self.warningCount - Self.maxWarnings) more entries are ignored")
         }
     }
 
-    private mutating func addLines(_ bytes: [UInt8]) throws(IPBlocklist.LoadError) {
+    private mutating func addLines(_ file: TextFile) throws(IPBlocklist.LoadError) {
         var invalidLines: [Int] = []
-        for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
+        for (index, line) in file.lines.enumerated() {
             self.lineNumber = index + 1
             if self.addJSON(line) || self.addLine(line) { continue }
             invalidLines.append(index + 1)
@@ -109,12 +108,15 @@ struct BlocklistParser {
     }
 
     private static func words(of bytes: ArraySlice<UInt8>) -> [Substring] {
-        var text = String(decoding: bytes, as: UTF8.self)
-        if bytes.contains(where: { $0 >= 0x80 }) {
-            // Pasted text may contain en dashes, and no-break and zero-width spaces.
-            text = String(text.map { $0 == "\u{2013}" ? "-" : $0.isWhitespace || $0 == "\u{200B}" ? " " : $0 })
+        String(decoding: bytes, as: UTF8.self).unicodeScalars.split(whereSeparator: self.isSeparator).map { word in
+            // An en dash joins a range, as a hyphen does.
+            word.contains("\u{2013}") ? Substring(word).replacing("\u{2013}", with: "-") : Substring(word)
         }
-        return text.utf8.split { $0 <= 32 || $0 == UInt8(ascii: ",") || $0 == UInt8(ascii: "\"") }.map { Substring($0) }
+    }
+
+    private static func isSeparator(_ scalar: Unicode.Scalar) -> Bool {
+        guard scalar.isASCII else { return scalar.properties.isWhitespace || scalar == "\u{200B}" }
+        return scalar <= " " || scalar == "," || scalar == "\""
     }
 
     /// Parses and removes the first address range in `words`.

@@ -40,7 +40,7 @@ package final class IPBlocklist: Sendable {
     ///
     /// Keeps the old ones if it throws.
     package func replaceEntries(_ bytes: [UInt8]) throws(LoadError) {
-        let snapshot = try self.parse(bytes)
+        let snapshot = try self.parse(Self.decode(bytes))
         self.contents.withLock { $0 = snapshot }
     }
 
@@ -49,19 +49,25 @@ package final class IPBlocklist: Sendable {
     /// A blank body changes nothing, and is an error if the list has entries.
     package func replaceEntries(download bytes: [UInt8], now: UInt64) throws(LoadError) {
         let previous = self.snapshot
-        guard bytes.trimmingPrefix("\u{FEFF}".utf8).contains(where: { $0 > 32 }) else {
+        let file = try Self.decode(bytes)
+        guard file.bytes.contains(where: { $0 > 32 }) else {
             if previous.entryCount == 0 { return self.contents.withLock { if $0.entryCount == 0 { $0.ranges = [] } } }
             throw LoadError(message: "returned an empty body; to clear the list, serve a comment such as '# empty'")
         }
-        var next = try self.parse(bytes)
+        var next = try self.parse(file)
         next.downloadedAtUnixMilliseconds = previous.downloadedAtUnixMilliseconds
         guard next != previous || previous.downloadedAtUnixMilliseconds == 0 else { return }
         next.downloadedAtUnixMilliseconds = max(now, previous.downloadedAtUnixMilliseconds &+ 1)
         self.contents.withLock { [next] in $0 = next }
     }
 
-    private func parse(_ bytes: [UInt8]) throws(LoadError) -> BlocklistSnapshot {
-        let parser = try BlocklistParser(bytes)
+    private static func decode(_ bytes: [UInt8]) throws(LoadError) -> TextFile {
+        guard let file = TextFile(bytes) else { throw LoadError(message: TextFile.encodingError) }
+        return file
+    }
+
+    private func parse(_ file: TextFile) throws(LoadError) -> BlocklistSnapshot {
+        let parser = try BlocklistParser(file)
         self.parserWarnings.withLock { $0 = parser.warnings }
         var snapshot = BlocklistSnapshot()
         (snapshot.ranges, snapshot.entryCount) = (Self.merged(parser.ranges), parser.ranges.count)

@@ -68,9 +68,7 @@ package struct SocketAddressBytes: Sendable, Equatable {
         var host = [CChar](repeating: 0, count: Int(NI_MAXHOST))
         let status = self.withSockAddr { getnameinfo($0, $1, &host, socklen_t(host.count), nil, 0, NI_NUMERICHOST) }
         guard status == 0 else { return nil }
-        return (
-            String(decoding: host.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self), Int(port)
-        )
+        return (String(nulTerminated: host), Int(port))
     }
 
     /// Passes the address to a system call.

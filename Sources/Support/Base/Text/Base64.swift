@@ -46,6 +46,14 @@ package enum Base64 {
         return self.decodeDigits(UnsafeRawBufferPointer(rebasing: text.dropLast(padding)), as: form)
     }
 
+    /// Decodes a file that holds only a key, ignoring whitespace; nil if the key is invalid or empty.
+    package static func decodeKey(inFile contents: [UInt8]) -> [UInt8]? {
+        guard let characters = TextFile(contents)?.lines.joined().filter({ $0 > UInt8(ascii: " ") }),
+            let key = decodeLenient(characters), !key.isEmpty
+        else { return nil }
+        return key
+    }
+
     /// Decodes either alphabet, with or without padding, for pasted keys.
     package static func decodeLenient(_ text: [UInt8]) -> [UInt8]? {
         let digits = text.prefix { $0 != self.padding }.map { (digit: UInt8) -> UInt8 in

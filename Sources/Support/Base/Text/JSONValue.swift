@@ -18,6 +18,11 @@ package enum JSONValue: Sendable, Equatable {
     /// Parses a JSON object; nil for any other document.
     package static func decodeObject(_ bytes: [UInt8]) -> [String: JSONValue]? { Self(parsing: bytes)?.object }
 
+    /// Parses a JSON object that a server sent, possibly with a byte order mark.
+    package static func decodeObject(document: [UInt8]) -> [String: JSONValue]? {
+        TextFile(document).flatMap { self.decodeObject($0.bytes) }
+    }
+
     package var object: [String: JSONValue]? { if case .object(let object) = self { object } else { nil } }
 
     package var string: String? { if case .string(let string) = self { string } else { nil } }

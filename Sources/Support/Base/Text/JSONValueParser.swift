@@ -1,14 +1,13 @@
 /// Parses JSON (RFC 8259) into a ``JSONValue``.
 ///
-/// Foundation's `JSONDecoder` does not expose the digits of a number. Like that decoder, this parser accepts a byte
-/// order mark and trailing commas, and uses the first of duplicate keys.
+/// Foundation's `JSONDecoder` does not expose the digits of a number. Like that decoder, this parser accepts trailing
+/// commas, and uses the first of duplicate keys.
 struct JSONValueParser {
     private var remaining: ArraySlice<UInt8>
 
     init(_ bytes: [UInt8]) { remaining = bytes[...] }
 
     mutating func parseDocument() -> JSONValue? {
-        _ = consume("\u{FEFF}")
         let value = parseValue(depth: 0)
         skipWhitespace()
         return remaining.isEmpty ? value : nil

@@ -79,7 +79,7 @@ final class EnvoyImporter {
         if document["filter_chains"] != nil { return readListener(document) }
         let parts = ["load_assignment", "health_checks", "lb_policy", "outlier_detection", "circuit_breakers", "hosts"]
         if document["static_resources"] == nil, parts.contains(where: { document[$0] != nil }) {
-            return readCluster(document.withHealthCheckIndentationFixed)
+            return readCluster(document)
         }
         importedConfig.comments += reportUnsupportedFields(in: document, messageType: "bootstrap")
         readDNSResolver(from: document)

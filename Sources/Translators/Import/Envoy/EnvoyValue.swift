@@ -75,26 +75,6 @@ extension EnvoyValue {
             ?? self["hidden_envoy_deprecated_tls_context"]
     }
     var isTrue: Bool { text == "true" }
-    /// The cluster with stray health check keys moved under `health_checks`.
-    ///
-    /// YAML copied from a web page may have lost its indentation.
-    var withHealthCheckIndentationFixed: EnvoyValue {
-        guard let checks = self["health_checks"], case .mapping(let own)? = checks.elements.first?.value,
-            self["interval"] != nil
-        else {
-            return self
-        }
-        let ofRequest: Set = ["path", "host", "expected_statuses", "service_name"]
-        var check = own + entries.filter { $0.key != "health_checks" && !ofRequest.contains($0.key) }
-        if let index = check.firstIndex(where: { $0.key == "http_health_check" }), check[index].document.text != nil {
-            check[index].document.value = .mapping(entries.filter { ofRequest.contains($0.key) })
-        }
-        var cluster = self
-        var whole = checks
-        whole.value = .list([EnvoyValue(value: .mapping(check), line: checks.line)])
-        cluster.value = .mapping([Entry(key: "health_checks", line: checks.line, document: whole)])
-        return cluster
-    }
     /// Parses an Envoy duration such as `0.25s` or `{seconds: 1}` into milliseconds.
     var durationInMilliseconds: Int? {
         if let text { return UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1_000) }

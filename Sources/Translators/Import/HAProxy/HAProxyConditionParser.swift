@@ -127,7 +127,6 @@ struct HAProxyConditionParser {
             }
         }
         if values.isEmpty, words.contains("-f") { return .constant(false) }
-        if values.contains(where: { $0.contains("\u{FFFD}") }) { return .unknown(words.joined(separator: " ")) }
         return specialCaseCondition(for: fetch, aclValues: values) ?? condition(
             for: fetch,
             aclValues: values,

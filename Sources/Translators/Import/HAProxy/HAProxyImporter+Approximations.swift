@@ -174,7 +174,6 @@ extension HAProxyLine {
 
     /// Describes how Apus behaves differently from HAProxy for this line, or returns nil if typical requests are unaffected.
     fileprivate func behaviorDifference(in section: HAProxySection) -> String? {
-        if text.contains("\u{FFFD}") { return ImportDiagnostic.encodingAdvice }
         if section.kind == "global", words.starts(with: ["log", "stderr"]) {
             return "Apus writes the access log to stdout"
         }

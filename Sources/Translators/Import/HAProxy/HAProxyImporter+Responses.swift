@@ -77,7 +77,7 @@ extension HAProxyImporter {
     /// The complete response in an error file, or nil if the file is unreadable or invalid.
     func response(inErrorFile path: String) -> ImportedRoute? {
         guard let bytes = try? environment.readFile(at: resolvePath(path)),
-            let text = String(validating: TextFileNormalizer.convertedToUTF8(of: bytes) ?? bytes, as: UTF8.self),
+            let text = TextFile.decode(bytes),
             let file = RawHTTPResponseFile(text),
             let status = file.statusLine.split(separator: " ").dropFirst().first.flatMap({ Int($0) })
         else { return nil }

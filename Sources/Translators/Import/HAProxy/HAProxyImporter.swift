@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Imports HAProxy configuration files.
 final class HAProxyImporter {
@@ -42,7 +43,7 @@ final class HAProxyImporter {
     }
 
     func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
-        var sections = files.flatMap { HAProxySection.parseSections(of: $0.text, file: $0.name) }
+        var sections: [HAProxySection] = try Self.parseSections(of: files)
         for section in sections where section.kind == "userlist" {
             userlistsByName[section.name] = HAProxyUserlist(section)
         }
@@ -189,17 +190,26 @@ final class HAProxyImporter {
         return settings
     }
 
+    private static func parseSections(of files: [SourceFile]) throws(Importer.Failure) -> [HAProxySection] {
+        let sections = files.flatMap { HAProxySection.parseSections(of: $0.text, file: $0.name) }
+        for section in sections {
+            try SourceFile.requireDecoded(section.arguments, at: section.position)
+            for line in section.lines { try SourceFile.requireDecoded(line.words, at: line.position) }
+        }
+        return sections
+    }
+
     /// Reads an ACL pattern file or map file without its comments.
     ///
-    /// Returns nil if the file is unreadable.
+    /// Returns nil if the file cannot be read or decoded.
     func readLines(of path: String) -> [String]? {
         let candidates = [
             resolvePath(path),
             NginxImporter.baseDirectory(of: globalSection.position.file)
                 + (path.split(separator: "/").last.map(String.init) ?? ""),
         ]
+        let position = FilePosition(file: globalSection.position.file, line: 1)
         guard let bytes = candidates.lazy.compactMap({ try? self.environment.readFile(at: $0) }).first else {
-            let position = FilePosition(file: globalSection.position.file, line: 1)
             diagnostics.add(
                 .fileMissing,
                 path,
@@ -208,10 +218,13 @@ final class HAProxyImporter {
             )
             return nil
         }
-        let lines = YAMLDocument.lenientlyDecodedText(of: bytes).split(separator: "\n").map {
-            $0.trimmingPrefix(while: \.isWhitespace)
+        let lines: [String]? = TextFile(bytes)?.lossyText.split(separator: "\n")
+            .map { String($0.trimmingPrefix(while: \.isWhitespace)) }.filter { !$0.isEmpty && !$0.hasPrefix("#") }
+        guard let lines, !lines.contains(where: \.hasReplacedBytes) else {
+            diagnostics.add(.notImported, path, at: position, "this file \(TextFile.encodingError) and import again")
+            return nil
         }
-        return lines.filter { !$0.isEmpty && !$0.hasPrefix("#") }.map { String($0) }
+        return lines
     }
 
     /// Reads the name servers of a `resolvers` section.

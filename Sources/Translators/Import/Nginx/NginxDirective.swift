@@ -76,6 +76,7 @@ struct NginxParser {
             case .semicolon, .open: break
             }
             var directive = NginxDirective(name: words[0], position: FilePosition(file: file, line: begin))
+            try SourceFile.requireDecoded(words, at: directive.position)
             directive.arguments = Array(words.dropFirst())
             if token == .open {
                 if words[0].hasSuffix("_by_lua_block") {
@@ -119,7 +120,7 @@ struct NginxParser {
             case "\n":
                 currentLine += 1
                 scalarIndex += 1
-            case " ", "\t", "\r", "\u{FEFF}", "\u{A0}": scalarIndex += 1
+            case let scalar where scalar.properties.isWhitespace: scalarIndex += 1
             case "#": while scalarIndex < scalars.count, scalars[scalarIndex] != "\n" { scalarIndex += 1 }
             case ";": return consume(.semicolon)
             case "{": return consume(.open)
@@ -147,7 +148,7 @@ struct NginxParser {
 
     private mutating func readUnquotedWord() -> String {
         var word = String.UnicodeScalarView()
-        while scalarIndex < scalars.count, !" \t\r\n;".unicodeScalars.contains(scalars[scalarIndex]) {
+        while scalarIndex < scalars.count, !" \t\n;".unicodeScalars.contains(scalars[scalarIndex]) {
             // In a variable such as ${name} braces belong to the word.
             if scalars[scalarIndex] == "{", word.last != "$" { break }
             appendCharacter(into: &word)

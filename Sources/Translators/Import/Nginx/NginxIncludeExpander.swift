@@ -81,13 +81,6 @@ struct NginxIncludeExpander {
                 expanded += try expand(include: directive)
                 continue
             }
-            if directive.text.contains("\u{FFFD}") {
-                // A damaged pattern no longer matches the requests that it denied. Map keys are parsed as names.
-                if ["location", "if", "rewrite"].contains(directive.name) || directive.name.contains("\u{FFFD}") {
-                    unreadable.append(diagnostics.count)
-                }
-                report(directive, .changed, ImportDiagnostic.encodingAdvice)
-            }
             let start: Int = unreadable.count
             if let inner = directive.block { directive.block = try expand(inner) }
             close(&directive, ifUnreadableSince: start)
@@ -133,9 +126,9 @@ struct NginxIncludeExpander {
     private mutating func expand(fileAt path: String, for include: NginxDirective) throws(Importer.Failure)
         -> [NginxDirective]
     {
-        let file: SourceFile
+        let bytes: [UInt8]
         do throws(ConfigurationFileReadError) {
-            file = SourceFile(name: path, bytes: try environment.readFile(at: path))
+            bytes = try environment.readFile(at: path)
         } catch {
             reportUnreadable(path, error, for: include)
             return []
@@ -153,7 +146,7 @@ struct NginxIncludeExpander {
         includedFiles.append(canonicalPath)
         includeStack.append(canonicalPath)
         defer { includeStack.removeLast() }
-        return try expand(try NginxParser.parseDirectives(of: file.text, file: path))
+        return try expand(try NginxParser.parseDirectives(of: SourceFile(name: path, bytes: bytes).text, file: path))
     }
 
     /// Returns the local path or glob for the argument of an `include`.
