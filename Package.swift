@@ -348,8 +348,9 @@ let package = Package(
             name: "BackendsTests",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "Cryptography", "EventLoops",
-                    "Gossip", "Health", "HTTPClient", "HTTPWire", "Logs", "Routing", "TestSupport", "TLS", "TestTraits",
+                    "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "ClusterLimits",
+                    "Cryptography", "EventLoops", "Gossip", "Health", "HTTPClient", "HTTPWire", "Logs", "Routing",
+                    "TestSupport", "TLS", "TestTraits",
                 ],
                 and: nio + nioEmbedded + tls + logging
             )
@@ -554,7 +555,7 @@ if isOn("APUS_BENCHMARKS") {
         .executableTarget(
             name: "PartBenchmarks",
             dependencies: [
-                "HTTPWire", "Balancing", "Gossip", "ApusConfiguration", "Routing",
+                "HTTPWire", "Balancing", "Base", "Gossip", "ApusConfiguration", "Routing",
                 .product(name: "Benchmark", package: "benchmark"),
             ],
             path: "Integration/Benchmarks/PartBenchmarks",

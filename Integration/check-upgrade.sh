@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Upgrades a three-node cluster from an earlier revision to this one under load, node by node, then downgrades it. Checks that no request
+# Upgrades a three-node cluster from the previous release to this one under load, node by node, then downgrades it. Checks that no request
 # or override is lost, that the nodes agree throughout, that each release honours the other's sticky cookies, and that a backend added by
-# an operator is used by all nodes that support added backends. Each release then restarts the whole cluster from the state files that the
+# an operator is used by all nodes. Each release then restarts the whole cluster from the state files that the
 # other wrote. Finally, checks/mixed-cluster does the same for certificates, bans, OIDC sessions, rollouts and cluster-wide queries.
 # Prints one line per check.
 #
-# usage: check-upgrade.sh REVISION   any git revision, such as a74541a
+# usage: check-upgrade.sh REVISION   the git revision of the previous release
 #
 #   APUS       the program to upgrade to; default: built from this repository
 #   APUS_OLD   the program to upgrade from, in place of REVISION; default: built in .build-revisions, and kept there

@@ -141,25 +141,19 @@ grow() {
     HAS_GROWN=yes
 }
 
-# Whether a program knows backends that operators add.
-can_grow() {
-    [[ $("$1" help) == *$'\n  backend '* ]]
-}
-
-# Whether nodes that can know the added backend send requests for the pool `grown` to both backends, and other nodes to one.
+# Whether all nodes send requests for the pool `grown` to both backends.
 has_grown() {
-    local node wanted address
+    local node address
     for node in a b c; do
-        if can_grow "${PROGRAM[$node]}"; then wanted=2; else wanted=1; fi
         address=$(listener_address "$node" own)
-        [[ $(curl --silent --fail "http://$address/grown?[1-4]" | sort --unique | wc -l) == "$wanted" ]] || return 1
+        [[ $(curl --silent --fail "http://$address/grown?[1-4]" | sort --unique | wc -l) == 2 ]] || return 1
     done
 }
 
 # check_growth WHEN
 check_growth() {
     if [[ -z $HAS_GROWN ]]; then return; fi
-    expect "$1: nodes that can know an added backend use it, and the others what they had" wait_until 5 has_grown
+    expect "$1: all nodes use the added backend" wait_until 5 has_grown
 }
 
 # Has $2 requests in flight through node $1 until release_requests.

@@ -47,8 +47,7 @@ struct AddRemoveBackendCommandTests {
             pool: "web",
             address: "10.0.1.10:8000",
             backendOverride: Self.addition,
-            persistenceError: "the disk is full",
-            outdatedMembers: ["lb-2"]
+            persistenceError: "the disk is full"
         )
         let commands = [
             AddRemoveBackendCommand(pool: "web", backend: "10.0.1.10:8000", change: .add(weight: nil)),

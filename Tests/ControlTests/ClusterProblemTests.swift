@@ -9,6 +9,7 @@ struct ClusterProblemTests {
     private func overview(_ states: [BackendReport.State] = [.up], failures: UInt64 = 0) -> ClusterOverview {
         var (overview, pool, member) = (ClusterOverview(), PoolReport(), MemberReport())
         (pool.name, pool.traffic) = ("api", TrafficStats(requests: 600, failures: failures, inFlight: 0))
+        pool.failureWindow = window(failures: Int(failures), of: 600, endsWithFailure: false)
         for (index, state) in states.enumerated() {
             var backend = BackendReport()
             (backend.name, backend.state, backend.downReason) = ("b\(index)", state, state == .down ? "refused" : nil)
@@ -81,6 +82,15 @@ struct ClusterProblemTests {
         #expect(total.findProblems().map(\.pool) == [nil, "api"])
     }
 
+    @Test("an outdated member is named, although the member list omits it")
+    func outdatedMember() {
+        var overview = overview()
+        let problem = ClusterStatus.PeerProblem(name: "lb-2", code: "old_protocol", message: "speaks protocol 13")
+        overview.cluster = ClusterStatus()
+        overview.cluster?.partlyUnreachableMembers = [problem]
+        #expect(lines(overview) == ["warning: lb-2 speaks protocol 13"])
+    }
+
     @Test("a node's rejections are listed, unless their pool is down everywhere")
     func rejections() {
         var other = NodeReport()
@@ -135,6 +145,7 @@ struct ClusterProblemTests {
         total.report.add(other, fromMember: "lb-2")
         #expect(lines(total) == ["warning: b0 of api is down: refused (at lb-2)"])
         overview.report.pools[0].backends[0].traffic = TrafficStats(requests: 600, failures: 300, inFlight: 0)
+        overview.report.pools[0].failureWindow.failedAttempts = 300
         #expect(lines(overview) == ["warning: b0 of api is failing: 50% of its requests fail"])
         overview.report.pools[0].backends[0].weightReason = "failures"
         overview.report.pools[0].backends[0].weightPercent = 25
@@ -144,7 +155,7 @@ struct ClusterProblemTests {
 
     private func window(failures: Int, of requests: Int, endsWithFailure: Bool = true) -> PoolFailureWindow {
         var window = PoolFailureWindow()
-        (window.isMeasured, window.failures, window.requests) = (true, failures, requests)
+        (window.failures, window.requests) = (failures, requests)
         (window.endsWithFailure, window.failedAttempts) = (endsWithFailure, failures)
         return window
     }
@@ -165,10 +176,6 @@ struct ClusterProblemTests {
         #expect(
             lines(total) == ["error: \(perMinute < 30 ? 50 : 100)% of the requests to api fail, most of them at b0"]
         )
-        var old = one.report
-        old.pools[0].failureWindow = PoolFailureWindow()
-        one.report.add(old, fromMember: "lb-2")
-        #expect(lines(one) == ["error: 100% of the requests to api fail, most of them at b0"])
     }
 
     @Test("a failing pool stays listed between its rare requests", arguments: [false, true])

@@ -98,7 +98,7 @@ struct CommandServerTests {
     @Test("the connectivity check returns its report, or an error on a standalone node")
     func check() async throws {
         let report = ConnectivityReport(
-            members: [.init(name: "lb-1", address: "10.0.0.5:7946", responseStatus: .outdated)],
+            members: [.init(name: "lb-1", address: "10.0.0.5:7946", responseStatus: .responded)],
             passingPathCount: 2,
             failedPaths: [.init(from: "lb-1", to: "lb-2", isUDPReachable: nil, isTCPReachable: false)]
         )
@@ -107,7 +107,7 @@ struct CommandServerTests {
         #expect(
             String(decoding: response.json, as: UTF8.self)
                 == #"{"faults":[{"from":"lb-1","tcp":false,"to":"lb-2","udp":null}],"#
-                + #""members":[{"address":"10.0.0.5:7946","answer":"older","living":true,"name":"lb-1"}],"passing":2}"#
+                + #""members":[{"address":"10.0.0.5:7946","answer":"told","living":true,"name":"lb-1"}],"passing":2}"#
                 + "\n"
         )
         let rejection = try await with(Fixtures.sources()) { client in failure { _ = try client.checkConnectivity() } }

@@ -93,13 +93,8 @@ struct ConnectivityFormattingTests {
         #expect(lines.last?.hasSuffix("To remove it permanently: apus members forget c") == true)
     }
 
-    @Test("a member that did not report is listed, and fails the check unless its release is too old")
+    @Test("a member that did not report is listed, and fails the check")
     func unreported() {
-        let older = report(["a", "b"], failedPaths: []) { $0[1].responseStatus = .outdated }
-        #expect(older.isHealthy)
-        #expect(
-            ReportFormatter.connectivity(older).last == "b runs an earlier release, which does not support this check"
-        )
         let silent = report(["a", "b"], failedPaths: []) { $0[1].responseStatus = .unresponsive }
         #expect(!silent.isHealthy)
         #expect(ReportFormatter.connectivity(silent).last?.hasPrefix("b did not respond") == true)

@@ -117,8 +117,8 @@ struct ReportShapeTests {
         #expect(read.sourceErrors == [failure])
     }
 
-    @Test("reports from a release without clustering are decoded")
-    func older() throws {
+    @Test("a backend without a configured weight is decoded")
+    func withoutConfiguredWeight() throws {
         let text =
             #"{"pools":[{"algorithm":"random","backends":[{"address":"a:1","failures":0,"#
             + #""in_flight":{"cluster":0,"local":0},"name":"a","requests":0,"state":"up","weight":1,"zone":null}],"#
@@ -126,19 +126,6 @@ struct ReportShapeTests {
         let pools = try JSONDocumentCodec.decode(PoolsDocument.self, from: Array(text.utf8)).pools
         #expect(pools.first?.backends.first?.configuredWeight == 1)
         #expect(pools.first?.backends.first?.weightOverride == nil)
-    }
-
-    @Test("reports from a release without protocol versions are decoded")
-    func withoutProtocol() throws {
-        let cluster = #"{"insecure":false,"joined":true,"key_id":"1f2e3d4c","name":"blue"}"#
-        #expect(
-            try JSONDocumentCodec.decode(ClusterStatus.self, from: Array(cluster.utf8)).gossipProtocolVersion == nil
-        )
-        let member =
-            #"{"address":"10.0.0.5:7946","age_seconds":0,"draining":false,"epoch":1700000000000,"host":"host-1","#
-            + #""in_flight":3,"instance":null,"name":"lb-1","ready":true,"requests_per_second":12.5,"self":true,"#
-            + #""state":"alive","tcp_only":false,"version":"1.2.3","zone":null}"#
-        #expect(try JSONDocumentCodec.decode(MemberReport.self, from: Array(member.utf8)).gossipProtocolVersion == nil)
     }
 
     @Test("readiness follows from the checks")

@@ -146,7 +146,7 @@ import Testing
         #expect(
             verdict.setCheckerCandidates(to: ["b", "c", "d", "a"], now: .zero) == .init(checkAction: .stopChecking)
         )
-        // Older releases rely only on the first three candidates.
+        // Peers rely on the first three candidates.
         #expect(
             verdict.setCheckerCandidates(to: ["b", "c", "d", "a"], excludingFaulty: ["b"], now: .zero)
                 == .init(checkAction: .startChecking)

@@ -8,15 +8,16 @@ import Testing
     /// Returns 1,000 requests, of which all but the slow ones are instant.
     private func traffic(hits: Int, slow: Int) -> RequestOutcomeCounts {
         var outcomes = RequestOutcomeCounts()
-        (outcomes.requests, outcomes.hitBucketCounts[0], outcomes.durationBucketCounts[0]) = (1_000, hits, 1_000 - slow)
-        outcomes.durationBucketCounts[outcomes.durationBucketCounts.count - 3] = slow
+        (outcomes.requests, outcomes.hitBucketCounts[0], outcomes.headBucketCounts[0]) = (1_000, hits, 1_000 - slow)
+        outcomes.headBucketCounts[outcomes.headBucketCounts.count - 3] = slow
+        outcomes.hitHeadBucketCounts = outcomes.hitBucketCounts
         return outcomes
     }
 
     private func isSlow(
         _ canary: RequestOutcomeCounts,
         usual: RequestOutcomeCounts,
-        hosts: [String] = ["canary", "new"]
+        hosts: [String] = ["canary", "other"]
     ) -> Bool {
         var status = RolloutNodeStatus()
         status.baselineMetrics.outcomes = usual
@@ -24,9 +25,7 @@ import Testing
         var analysis = CanaryAnalysis(watching: ["canary"], statuses, for: 1_000, now: 0)
         analysis.isOnlyStep = hosts.count == 1
         for host in hosts {
-            (status.currentMetrics.outcomes, status.currentMetrics.countsHits) = (
-                host == "canary" ? canary : usual, host != "old"
-            )
+            status.currentMetrics.outcomes = host == "canary" ? canary : usual
             statuses[host] = BinaryPacker.decode(RolloutNodeStatus.self, in: BinaryPacker.encode(status))
         }
         analysis.addRequestOutcomes(from: statuses, now: 1_000)
@@ -37,7 +36,6 @@ import Testing
     func a_cold_cache_is_no_slowdown(hits: Int, slow: Int) {
         let (cold, usual) = (traffic(hits: 0, slow: hits + slow), traffic(hits: hits, slow: slow))
         #expect(!isSlow(cold, usual: usual))
-        #expect(isSlow(cold, usual: usual, hosts: ["canary", "new", "old"]))
     }
 
     @Test func turning_the_cache_on_is_no_slowdown() {
@@ -45,7 +43,7 @@ import Testing
         #expect(isSlow(traffic(hits: 500, slow: 500), usual: traffic(hits: 0, slow: 80)))
     }
 
-    @Test(arguments: [["canary"], ["canary", "new"]])
+    @Test(arguments: [["canary"], ["canary", "other"]])
     func hits_hide_no_slowdown(hosts: [String]) {
         #expect(isSlow(traffic(hits: 920, slow: 80), usual: traffic(hits: 920, slow: 0), hosts: hosts))
         #expect(!isSlow(traffic(hits: 920, slow: 80), usual: traffic(hits: 920, slow: 80), hosts: hosts))

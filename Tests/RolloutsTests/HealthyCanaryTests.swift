@@ -3,7 +3,7 @@ import Testing
 
 @testable import Rollouts
 
-/// Canary analysis of revisions that add long responses or unused backends, with and without a member of 0.5.0.
+/// Canary analysis of revisions that add long responses or unused backends.
 @Suite struct HealthyCanaryTests {
     private func metrics(down: Int = 0, needed: Int = 0, long: Int = 0, late: Int = 0) -> CanaryHealthMetrics {
         var metrics = CanaryHealthMetrics()
@@ -13,29 +13,28 @@ import Testing
         return metrics
     }
 
-    private func fails(_ canary: CanaryHealthMetrics, usual: CanaryHealthMetrics, hasOldMember: Bool = false) -> Bool {
+    private func fails(_ canary: CanaryHealthMetrics, usual: CanaryHealthMetrics) -> Bool {
         var status = RolloutNodeStatus()
         status.baselineMetrics = usual
         var statuses = ["canary": status, "other": status]
         var analysis = CanaryAnalysis(watching: ["canary"], statuses, for: 1_000, now: 0)
         for (host, current) in [("canary", canary), ("other", usual)] {
             status.currentMetrics = current
-            status.currentMetrics.hasRefinedCounts = host == "canary" || !hasOldMember
             statuses[host] = BinaryPacker.decode(RolloutNodeStatus.self, in: BinaryPacker.encode(status))
         }
         for second in UInt64(1)...3 { analysis.addRequestOutcomes(from: statuses, now: second * 1_000) }
         return !analysis.evaluate(isObservationOver: true, isFinalEvaluation: true, flags: []).findings.isEmpty
     }
 
-    @Test(arguments: [false, true]) func only_a_late_head_is_slow(hasOldMember: Bool) {
-        #expect(fails(metrics(long: 500), usual: metrics(), hasOldMember: hasOldMember) == hasOldMember)
-        #expect(fails(metrics(long: 500, late: 500), usual: metrics(), hasOldMember: hasOldMember))
-        #expect(!fails(metrics(long: 500, late: 500), usual: metrics(long: 500, late: 500), hasOldMember: hasOldMember))
+    @Test func only_a_late_head_is_slow() {
+        #expect(!fails(metrics(long: 500), usual: metrics()))
+        #expect(fails(metrics(long: 500, late: 500), usual: metrics()))
+        #expect(!fails(metrics(long: 500, late: 500), usual: metrics(long: 500, late: 500)))
     }
 
-    @Test(arguments: [false, true]) func only_a_needed_backend_counts_as_down(hasOldMember: Bool) {
-        #expect(fails(metrics(down: 2), usual: metrics(down: 1), hasOldMember: hasOldMember) == hasOldMember)
-        #expect(fails(metrics(down: 3, needed: 1), usual: metrics(down: 2), hasOldMember: hasOldMember))
+    @Test func only_a_needed_backend_counts_as_down() {
+        #expect(!fails(metrics(down: 2), usual: metrics(down: 1)))
+        #expect(fails(metrics(down: 3, needed: 1), usual: metrics(down: 2)))
     }
 
     @Test func a_backend_that_was_down_before_fails_no_rollout() {

@@ -8,8 +8,8 @@ import Testing
     private func traffic(failed: Int = 0, slow: Int = 0, rejected: Int = 0) -> RequestOutcomeCounts {
         var outcomes = RequestOutcomeCounts()
         (outcomes.requests, outcomes.failures, outcomes.clientErrors) = (1_000, failed, rejected)
-        outcomes.durationBucketCounts[0] = 1_000 - slow
-        outcomes.durationBucketCounts[outcomes.durationBucketCounts.count - 3] = slow
+        outcomes.headBucketCounts[0] = 1_000 - slow
+        outcomes.headBucketCounts[outcomes.headBucketCounts.count - 3] = slow
         return outcomes
     }
 

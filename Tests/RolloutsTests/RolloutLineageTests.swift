@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct RolloutLineageTests {
     /// Returns a cluster in which `a` serves revision 15, and the other hosts stopped after the first revision.
-    private func parked(count: Int, onOlderRelease: Bool = false) throws -> RolloutSimulation {
+    private func parked(count: Int, hasNoLineage: Bool = false) throws -> RolloutSimulation {
         var stage = RolloutSimulation(zones: Array(repeating: "", count: count + 1), traffic: .init(rate: 0))
         let parked = stage.names.dropFirst()
         for name in stage.names { stage.nodes[name]?.skew = 0 }
@@ -16,21 +16,21 @@ import Testing
         stage.tick()
         for name in parked {
             stage.nodes[name]?.isAlive = false
-            guard onOlderRelease, let history = stage.nodes[name]?.disk.history else { continue }
-            stage.nodes[name]?.disk.history = try self.relayedByOlderRelease(history)
+            guard hasNoLineage, let history = stage.nodes[name]?.disk.history else { continue }
+            stage.nodes[name]?.disk.history = try self.withoutLineage(history)
         }
         for index in 1...15 { try stage.rollOut("\(index)") }
         stage.tick()
         return stage
     }
 
-    private func relayedByOlderRelease(_ history: RolloutHistory) throws -> RolloutHistory {
+    private func withoutLineage(_ history: RolloutHistory) throws -> RolloutHistory {
         try #require(BinaryPacker.decode(RolloutHistory.self, in: BinaryPacker.encode(history)))
     }
 
     @Test("returning disks never undo a later commit", arguments: [1, 3], [false, true])
-    func staleDisks(count: Int, onOlderRelease: Bool) throws {
-        var stage = try self.parked(count: count, onOlderRelease: onOlderRelease)
+    func staleDisks(count: Int, hasNoLineage: Bool) throws {
+        var stage = try self.parked(count: count, hasNoLineage: hasNoLineage)
         for name in stage.names.dropFirst() { stage.restart(name) }
         stage.settle()
         #expect(stage.served == ["15"])
@@ -49,15 +49,15 @@ import Testing
     }
 
     @Test("a host from another cluster wins neither by length nor by being newer", arguments: [false, true])
-    func foreignHistory(onOlderRelease: Bool) throws {
+    func foreignHistory(hasNoLineage: Bool) throws {
         var stage = RolloutSimulation(traffic: .init(rate: 0))
         for name in stage.names { stage.nodes[name]?.skew = 0 }
         stage.nodes["c"]?.side = 1
         try stage.rollOut("site")
         for index in 1...15 { try stage.rollOut("\(index)", at: "c") }
         stage.tick()
-        if onOlderRelease, let history = stage.nodes["c"]?.disk.history {
-            stage.nodes["c"]?.disk.history = try self.relayedByOlderRelease(history)
+        if hasNoLineage, let history = stage.nodes["c"]?.disk.history {
+            stage.nodes["c"]?.disk.history = try self.withoutLineage(history)
         }
         stage.nodes["c"]?.side = 0
         stage.restart("c")
@@ -65,12 +65,12 @@ import Testing
         #expect(stage.served == ["site"])
     }
 
-    @Test("both sides of a partition keep their lineage, and an older release cannot erase it")
+    @Test("both sides of a partition keep their lineage, and a history without one cannot erase it")
     func partition() throws {
         var stage = RolloutSimulation(zones: ["", ""], traffic: .init(rate: 0))
         try stage.rollOut("first")
         stage.tick()
-        let old = try self.relayedByOlderRelease(try #require(stage.nodes["a"]?.disk.history))
+        let old = try self.withoutLineage(try #require(stage.nodes["a"]?.disk.history))
         for name in stage.names {
             stage.nodes[name]?.disk.history = old
             stage.restart(name)
@@ -94,7 +94,7 @@ import Testing
         packer.packOptional(&checkpoint.servedRevision)
         let file =
             Array("apus rollouts 1\n".utf8) + packer.bytes + ConfigurationBundle.contentHash(of: packer.bytes).utf8
-        checkpoint.history = try self.relayedByOlderRelease(checkpoint.history)
+        checkpoint.history = try self.withoutLineage(checkpoint.history)
         #expect(RolloutCheckpoint(encodedFile: file) == checkpoint)
     }
 }

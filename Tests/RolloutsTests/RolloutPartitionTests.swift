@@ -68,7 +68,7 @@ import Testing
         try stage.rollOut("typo", "typo", "small", "typo", at: "c")
         stage.nodes["c"]?.side = 0
         stage.settle()
-        // Release 52edda9d serves the base of the latest attempt.
+        // The latest attempt is the placeholder.
         #expect(stage.served == ["large"] && stage.current?.baseRevision?.bundleHash == "large")
     }
 
@@ -114,7 +114,7 @@ import Testing
     func disorder() {
         for seed in RolloutSimulation.seeds(12) {
             var stage = RolloutSimulation(zones: Self.zones + ["z"], seed: seed)
-            // A member on an older release is never contacted.
+            // One member is unreachable throughout.
             stage.nodes["e"]?.side = -1
             let names = ["a", "b", "c", "d"]
             for round in 0..<30 {

@@ -288,12 +288,14 @@ struct RolloutSimulation {
         guard traffic.rate > 0, !node.hasLeft else { return }
         var (rate, failing, refused, slow) = (traffic.rate, traffic.failing, 0.01, 0.02)
         node.status.currentMetrics.backendsDown = 0
+        node.status.currentMetrics.neededBackendsDown = 0
         switch harms[node.status.servedRevision?.bundleHash ?? ""] {
         case .fails(let share): failing += share
         case .refuses(let share): refused += share
         case .slows(let share): slow += share
         case .getsNoRequests: rate = 0
-        case .losesBackend: node.status.currentMetrics.backendsDown = 1
+        case .losesBackend:
+            (node.status.currentMetrics.backendsDown, node.status.currentMetrics.neededBackendsDown) = (1, 1)
         case .redirects: node.status.currentMetrics.outcomes.redirects += Int(rate)
         case .isInvalid, .exhaustsMemory, nil: break
         }
@@ -304,9 +306,9 @@ struct RolloutSimulation {
         node.status.currentMetrics.outcomes.responses = node.status.currentMetrics.outcomes.requests
         node.status.currentMetrics.outcomes.failures += failures
         node.status.currentMetrics.outcomes.clientErrors += rejections
-        node.status.currentMetrics.outcomes.durationBucketCounts[1] += failures + rejections + quick
-        node.status.currentMetrics.outcomes.durationBucketCounts[
-            node.status.currentMetrics.outcomes.durationBucketCounts.count - 3
+        node.status.currentMetrics.outcomes.headBucketCounts[1] += failures + rejections + quick
+        node.status.currentMetrics.outcomes.headBucketCounts[
+            node.status.currentMetrics.outcomes.headBucketCounts.count - 3
         ] += late
     }
 

@@ -49,8 +49,8 @@ struct ClockTests {
         #expect(last.trafficPerMinute.requestsPerSecond >= 18)
     }
 
-    @Test("an earlier release sends no clock and gets unshifted steps")
-    func earlier() {
+    @Test("a query without a clock gets unshifted steps")
+    func withoutClock() {
         #expect(StatisticsQuery(.timeSeries, afterStep: 7).requesterClockOffsetInSteps(now: 1_700_000_000_000) == 0)
     }
 }

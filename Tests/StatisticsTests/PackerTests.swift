@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Binary packing")
 struct PackerTests {
-    /// What an earlier release would write: without the last of its values.
+    /// The same record without the last of its values.
     private struct Short: BinaryPackable {
         var name = ""
 

@@ -90,7 +90,7 @@ def idle_connections_are_bounded(cluster: Cluster, node: Node, pools: object) ->
 
 
 def purges_are_confirmed(cluster, node, pools):
-    return not node.is_old and set(node.call("/v1/purge", "POST", {"tags": ["unused"]})["not_reached"]) - cluster.lost
+    return set(node.call("/v1/purge", "POST", {"tags": ["unused"]})["not_reached"]) - cluster.lost
 
 
 IDLE = [nothing_is_in_flight, no_descriptors_leak, idle_connections_are_bounded, purges_are_confirmed]
@@ -121,7 +121,6 @@ class Round:
 def overlaps(cluster, round, pool):
     """Returns the sessions that wrote while one on another server was open. Slow clients can hide an overlap, but not invent one."""
     sessions = [s for s in cluster.clients.sessions if s.pool == pool and s.last > round.started_at]
-    sessions = [s for s in sessions if pool == "quorum" or s.node not in round.impact.old_joiners]
     return [(a, b) for a, b in itertools.permutations(sessions, 2) if a.server != b.server and a.first < b.last and b.first < a.last][:1]
 
 
@@ -180,12 +179,12 @@ def has_timed_out(cluster: Cluster, round: Round, lifetime: Lifetime) -> bool:
 
 
 def accountable(cluster: Cluster, round: Round) -> list[Lifetime]:
-    """Returns the processes of the program under test, except those that may start without the cluster's state."""
+    """Returns the processes, except those that may start without the cluster's state."""
     cut_off = round.impact.hosts if round.impact.is_partition else []
     return [
         lifetime
         for lifetime in cluster.lifetimes
-        if not lifetime.node.is_old and not has_timed_out(cluster, round, lifetime)
+        if not has_timed_out(cluster, round, lifetime)
         if lifetime.started_at < round.started_at or lifetime.node.host not in cut_off
     ]
 
@@ -247,7 +246,7 @@ def a_join_leaves_nodes_ready(cluster: Cluster, round: Round) -> list[str]:
         later.failure
         for lifetime in cluster.lifetimes
         for earlier, later in itertools.pairwise(lifetime.readiness)
-        if not lifetime.node.is_old and not earlier.failure and later.failure
+        if not earlier.failure and later.failure
         if round.started_at < later.ended_at < round.switched_at
     ][:1]
 
@@ -257,12 +256,12 @@ def rollouts(cluster: Cluster, round: Round) -> list[Rollout]:
 
 
 def good_rollouts_are_committed(cluster: Cluster, round: Round) -> list[Rollout]:
-    """A host may leave after the canary stage, unless the previous release may lead. A slow machine may fail the canary analysis."""
+    """A host may leave after the canary stage. A slow machine may fail the canary analysis."""
 
     def had_to_succeed(rollout: Rollout) -> bool:
         if not (departure := rollout.departure):
             return True
-        is_scale_in = departure.is_graceful and len(departure.updated_hosts) > 1 and not rollout.has_old_member
+        is_scale_in = departure.is_graceful and len(departure.updated_hosts) > 1
         return is_scale_in and any("stopped responding" in reason for reason in rollout.report.get("reasons", []))
 
     return [rollout for rollout in rollouts(cluster, round) if not rollout.is_committed and had_to_succeed(rollout)]

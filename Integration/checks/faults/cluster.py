@@ -108,7 +108,7 @@ class Node:
     def configure(self):
         listeners = {name: {"address": f"{self.host}:{self.port(name)}", "pool": name} for name in self.pools}
         listeners["web"]["client_limit"] = {"connections": CLIENT_LIMIT}
-        listeners["cached"] = {"address": f"{self.host}:{self.port('cached')}", "pool": "web"} | ({} if self.is_old else {"cache": True})
+        listeners["cached"] = {"address": f"{self.host}:{self.port('cached')}", "pool": "web", "cache": True}
         listeners["probe"] = {"address": f"{self.host}:{self.port('probe')}", "pool": "web"}
         for name in self.database_pools:
             listeners[name]["protocol"] = "tcp"
@@ -277,7 +277,7 @@ class Cluster:
         self.overrides[pool, backend, key] = value
 
     def purge(self, node, delay=0):
-        """Purges a node's page there, unless the node is stopped or too old."""
+        """Purges a node's page there, unless the node is stopped."""
         time.sleep(delay)
         started_at = time.monotonic()
         with suppress(*ERRORS):

@@ -3,7 +3,7 @@
 import signal
 from dataclasses import dataclass, field
 
-from cluster import SERVERS, Node
+from cluster import SERVERS
 from traffic import OFFENDER
 
 
@@ -22,8 +22,6 @@ class Impact:
     keeps_limit: bool = False
     # Whether hosts join and none fails, so that ready nodes stay ready.
     is_join: bool = False
-    # The nodes that join by the rules of the previous release, and may write before they know the active backend.
-    old_joiners: list[Node] = field(default_factory=list)
 
 
 # A fault is a generator that starts the fault, yields its impact, and ends it. The caller heals the network.

@@ -34,7 +34,7 @@ def start(cluster: Cluster, joiners: list[Node], paused: list[Node] | None = Non
         for node in paused:
             node.process.send_signal(signal.SIGCONT)
     hosts = [node.host for node in joiners + (paused or [])]
-    return Impact(hosts, joiners, is_join=True, old_joiners=[node for node in joiners if node.is_old])
+    return Impact(hosts, joiners, is_join=True)
 
 
 def join(cluster: Cluster, _: Node, count: int, is_busy: bool = False) -> Iterator[Impact]:
@@ -42,7 +42,6 @@ def join(cluster: Cluster, _: Node, count: int, is_busy: bool = False) -> Iterat
 
 
 def old_release_joins(cluster: Cluster, _: Node) -> Iterator[Impact]:
-    """It joins alone: in a burst, it could become ready without the state, and other nodes must trust its readiness."""
     yield start(cluster, [cluster.new_node(is_old=True)])
 
 
@@ -77,9 +76,9 @@ def host_returns(cluster: Cluster, _: Node, nodes: list[Node], loss_percent: int
 
 
 def recreate(cluster: Cluster, _: Node, nodes: list[Node]) -> Iterator[Impact]:
-    """Stops nodes, and starts them on their volumes under new names. The previous release needs its name to find its files."""
+    """Stops nodes, and starts them on their volumes under new names."""
     for node in nodes:
         cluster.remove(node, is_graceful=True)
-    successors = [cluster.new_node(node.is_old, node.disk, node.number if node.is_old else None) for node in nodes]
+    successors = [cluster.new_node(node.is_old, node.disk) for node in nodes]
     cluster.add(successors)
     yield Impact([node.host for node in nodes + successors], successors)

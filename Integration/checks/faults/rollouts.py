@@ -33,7 +33,6 @@ class Rollout:
         self.cluster, self.node = cluster, node
         self.number = len(cluster.rollouts) + 1
         self.started_at = time.monotonic()
-        self.has_old_member = any(member.is_old for member in cluster.nodes)
         self.departure: Departure | None = None
         # The rollout's entry in the node's history, once the command has ended.
         self.report: dict[str, Any] = {"state": "unknown", "steps": []}

@@ -82,18 +82,16 @@ def long_absence(cluster: Cluster, rng: random.Random) -> Rounds:
     former = list(cluster.nodes)
     yield Plan(join, {"count": 1}, [])
     yield Plan(depart, {"nodes": former, "is_graceful": flip(rng)}, [])
-    # The previous release adopts the history of the most hosts, so only a single disk returns to a cluster with such a member.
-    has_old_member = any(node.is_old for node in former) and flip(rng)
-    if has_old_member:
+    if any(node.is_old for node in former) and flip(rng):
         yield Plan(old_release_joins, events=[])
     yield Plan(calm, events=CHANGE_EVERYTHING + [roll_out] * (MANY_ROLLOUTS - 1))
-    absent = rng.sample(former, 1 if has_old_member else rng.randint(1, len(former)))
+    absent = rng.sample(former, rng.randint(1, len(former)))
     yield Plan(disks_return, {"nodes": absent, "keeps_names": flip(rng)})
 
 
 def new_name(cluster: Cluster, rng: random.Random) -> Rounds:
     yield from resize(cluster, rng, 2, MAX_HOSTS)
-    yield Plan(recreate, {"nodes": [rng.choice([node for node in cluster.nodes if not node.is_old])]})
+    yield Plan(recreate, {"nodes": [rng.choice(cluster.nodes)]})
 
 
 def new_names_for_all(cluster: Cluster, rng: random.Random) -> Rounds:

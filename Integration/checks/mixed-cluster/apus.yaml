@@ -4,7 +4,7 @@ cluster: {address: "$address", join: $seeds, key_file: "$root/cluster.key"}
 admin: {address: "unix:$work/admin.sock"}
 drain: {notice: 0s, deadline: 2s}
 rollout: true
-certificates: {authority: {url: "$acme", ca: "$root/authority-ca.pem"}, email: ops@shop.example, challenge: http-01}
+certificates: {acme_server: {url: "$acme", ca: "$root/authority-ca.pem"}, email: ops@shop.example, challenge: http-01}
 listeners:
   plain:
     address: "127.0.0.1:0"

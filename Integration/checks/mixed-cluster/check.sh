@@ -10,11 +10,7 @@ CHECK=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source-path=SCRIPTDIR source=../../lib.sh
 source "$CHECK/../../lib.sh"
 
-OLD_COMMANDS=$("${APUS_OLD:?set it to the program to upgrade from}" help)
-if [[ $OLD_COMMANDS != *$'\n  rollout '* ]]; then
-    echo "skipped certificates, bans, OIDC sessions, rollouts and inquiries: the old release predates them"
-    exit
-fi
+: "${APUS_OLD:?set it to the program to upgrade from}"
 require_packages curl openssl pebble python3
 build_apus
 # shellcheck source-path=SCRIPTDIR source=../../support/servers.sh

@@ -105,11 +105,8 @@ package final class ConnectionLimitStateMachine {
     /// Reports a connection limit's usage to the coordinator after its queued requests or slots in use have changed.
     package func reportUsageToCoordinator(of limit: LocalConnectionLimit) {
         guard coordinatorIdentity != nil else { return limit.slots.stopEnforcingQuota() }
-        limit.publishQuotaAndReportUsage(
-            isEnforced: approximateLimitReason != .coordinatorUnreachable,
-            sharesPriorities: context.sharesPriorities,
-            over: &coordinatorLink
-        )
+        let isEnforced: Bool = approximateLimitReason != .coordinatorUnreachable
+        limit.publishQuotaAndReportUsage(isEnforced: isEnforced, over: &coordinatorLink)
     }
 
     private func updateAllLimits(_ change: (LocalConnectionLimit) -> Void) {
@@ -123,15 +120,8 @@ package final class ConnectionLimitStateMachine {
     // MARK: Cluster
 
     /// Sets the live members, including this node.
-    package func setMembers(
-        _ members: [MemberIdentity],
-        local: MemberIdentity,
-        hasMemberOnOlderRelease: Bool,
-        now: Microseconds
-    ) {
-        let obstacle: InexactConnectionLimitReason? =
-            hasMemberOnOlderRelease
-            ? .olderMember : members.count > LimitTiming.maxMembers ? .tooManyMembers : nil
+    package func setMembers(_ members: [MemberIdentity], local: MemberIdentity, now: Microseconds) {
+        let obstacle: InexactConnectionLimitReason? = members.count > LimitTiming.maxMembers ? .tooManyMembers : nil
         let oldest: MemberIdentity? =
             obstacle == nil && members.count > 1 ? members.min { ($0.epoch, $0.name) < ($1.epoch, $1.name) } : nil
         if oldest == nil { approximateLimitReason = obstacle }

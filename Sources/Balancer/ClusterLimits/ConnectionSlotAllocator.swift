@@ -95,8 +95,7 @@ final class ConnectionSlotAllocator {
         var active: [MemberAllocation] = []
         for account in allocations {
             var grant: ConnectionSlotGrant = account.grant
-            grant.isLimitApproximate =
-                context.isolatesSlowMembers ? account.claim.isCoordinatorRTTTooHigh : hasSlowMembers
+            grant.isLimitApproximate = account.claim.isCoordinatorRTTTooHigh
             if account.member.isReachable, !grant.isLimitApproximate {
                 active.append(account)
             } else {

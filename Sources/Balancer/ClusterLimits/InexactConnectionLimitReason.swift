@@ -1,7 +1,5 @@
 /// The reason why a pool's `max_connections` limits are approximate.
 package enum InexactConnectionLimitReason: String, Sendable, CaseIterable {
-    /// A member runs an older release that cannot enforce exact cluster-wide connection limits.
-    case olderMember = "older_member"
     case tooManyMembers = "too_many_members"
     case coordinatorUnreachable = "coordinator_unreachable"
     /// An unreachable member's connection slots went to the other members, although it may still have requests in flight.

@@ -70,15 +70,11 @@ package final class LocalConnectionLimit {
     }
 
     /// Publishes this node's connection quota to the event loops, and reports its usage to the coordinator if needed.
-    func publishQuotaAndReportUsage(
-        isEnforced: Bool,
-        sharesPriorities: Bool,
-        over link: inout CoordinatorLink<ConnectionSlotClaim>
-    ) {
+    func publishQuotaAndReportUsage(isEnforced: Bool, over link: inout CoordinatorLink<ConnectionSlotClaim>) {
         var claim = ConnectionSlotClaim()
         claim.serverKey = serverKey
         if isEnforced, !grant.isLimitApproximate {
-            let cutoff: Microseconds = rankCutoff(sharesPriorities: sharesPriorities)
+            let cutoff: Microseconds = rankCutoff
             let hasEligibleWaiter: Bool = queuedRequests.map { $0.firstRank <= cutoff } ?? false
             if !grant.mayKeepIdleSlots, !hasEligibleWaiter { slotQuota = min(slotQuota, slots.inUse) }
             let selectionLimit: Int = max(0, maxConnections - grant.slotsUsedByOthers)
@@ -90,7 +86,7 @@ package final class LocalConnectionLimit {
             if let (count, rank) = queuedRequests {
                 claim.waitingRequestCount = min(count, maxConnections)
                 claim.oldestWaiterArrivalMicroseconds = QueueRank.position(of: rank)
-                if sharesPriorities { claim.priority = QueueRank.priority(of: rank).wireValue }
+                claim.priority = QueueRank.priority(of: rank).wireValue
             }
         } else {
             slots.stopEnforcingQuota(minLocalLimit: 1)
@@ -118,16 +114,11 @@ package final class LocalConnectionLimit {
     }
 
     /// The highest ``QueueRank`` that may use the granted slots.
-    private func rankCutoff(sharesPriorities: Bool) -> Microseconds {
-        let position: Microseconds = grant.requestArrivalCutoffMicroseconds
-        if sharesPriorities {
-            return QueueRank.microseconds(QueuePriority(wireValue: grant.priority), position: position)
-        }
-        // When the turn of the claimed request has come, any request of a higher priority may take it.
-        guard let rank = queuedRequests?.firstRank, QueueRank.position(of: rank) <= position else {
-            return QueueRank.microseconds(.normal, position: position)
-        }
-        return QueueRank.microseconds(QueueRank.priority(of: rank), position: position)
+    private var rankCutoff: Microseconds {
+        QueueRank.microseconds(
+            QueuePriority(wireValue: grant.priority),
+            position: grant.requestArrivalCutoffMicroseconds
+        )
     }
 
     /// Whether the round trip to the coordinator exceeds a tenth of the time that a request holds a slot, with

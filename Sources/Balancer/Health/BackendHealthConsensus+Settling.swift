@@ -67,7 +67,7 @@ extension BackendHealthConsensus {
     /// Whether this node must health-check the backend regardless of what its peers report.
     private func isLocalCheckDue(now: Duration) -> Bool {
         // Run the health check if this node is among the first candidates for the backend, even if it would itself
-        // choose other members. Peers on other releases rely on the first candidates' results.
+        // choose other members. Peers rely on the first candidates' results.
         if healthCheckingMemberNames.contains(nodeName)
             || membersEligibleToHealthCheck.prefix(HealthCheckerAssignment.checkersPerBackend).contains(nodeName)
         {

@@ -1,3 +1,4 @@
+package import Base
 package import Gossip
 package import NIOCore
 
@@ -49,6 +50,8 @@ package struct ClusterSettings: Sendable {
     package var stateDirectory: String?
     /// The names of other nodes' files in that directory, which this node merges if it has no such file itself.
     package var adoptedFiles: [String] = []
+    /// Receives the result of each save of the overrides.
+    package var stateFileProblems: StateFileProblems = StateFileProblems()
     /// The gossip protocol's intervals, timeouts and size limits.
     package var gossip = GossipSettings()
     /// The DNS resolver options for seeds, which tests replace with a stub.

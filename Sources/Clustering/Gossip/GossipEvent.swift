@@ -39,9 +39,7 @@ package enum GossipEvent: Sendable {
     /// The response and sender are nil if the peer was unreachable or timed out.
     case exchangeEnded(id: UInt64, response: [UInt8]?, sender: MemberIdentity?)
     case metadata(MemberMetadata)
-    /// This node's advertised addresses.
-    ///
-    /// Older releases use only the first.
+    /// This node's advertised addresses, the primary first.
     case addresses([PeerAddress])
     /// This node's current load report.
     ///
@@ -90,7 +88,7 @@ package enum GossipEffect: Sendable, Equatable {
     case load(from: MemberIdentity, LoadReport)
     /// Another member's health reports; contains only the backends that the packet named.
     case healthReports(from: MemberIdentity, [HealthReport])
-    /// The member is dead, has left or has restarted.
+    /// The member is dead, has left, has restarted or is outdated.
     ///
     /// Discard its load and health reports.
     case memberGone(MemberIdentity)
@@ -135,6 +133,7 @@ package enum GossipLogEvent: Sendable, Equatable {
     case memberDead(MemberIdentity)
     /// A member announced that it leaves.
     case memberLeft(MemberIdentity)
+    case outdated(OutdatedMember)
     /// This node was suspected or declared dead, and refutes that.
     case refuted(accuser: String)
     /// A member is reachable over TCP but not over UDP.

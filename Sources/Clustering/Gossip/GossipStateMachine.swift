@@ -53,7 +53,7 @@ package struct GossipStateMachine: Sendable {
 
     var updateQueue = GossipUpdateQueue()
     /// Messages that were just broadcast, to be repeated with the next load report.
-    var rebroadcasts: [PendingRebroadcast] = []
+    var rebroadcasts: [[UInt8]] = []
     var loadMessageBuilder = LoadReportMessageBuilder()
     /// The version of the live member list when all load and health reports were last sent.
     ///

@@ -93,22 +93,16 @@ struct CanaryAnalysis {
         unhealthyStreak = currentHealthProblem.map { (unhealthyStreak.slices + 1, $0) } ?? (0, "")
     }
 
-    /// Whether no node runs 0.5.0 or earlier, with which only the counts of that release can be compared.
-    private var usesRefinedCounts: Bool { lastStatusesByNode.values.allSatisfy(\.currentMetrics.hasRefinedCounts) }
-
     private var currentHealthProblem: String? {
         let controls: [CanaryHealthMetrics] = lastStatusesByNode.filter { !canaryNodeNames.contains($0.key) }
             .map(\.value.currentMetrics)
         let elsewhere: Int = controls.map(\.backendsDown).max() ?? 0
         let neededElsewhere: Int = controls.map(\.neededBackendsDown).max() ?? 0
-        let usesRefinedCounts: Bool = self.usesRefinedCounts
         for (name, node) in lastStatusesByNode.sorted(by: { $0.key < $1.key }) where canaryNodeNames.contains(name) {
             if node.baselineMetrics.isHealthy, !node.currentMetrics.isHealthy { return "\(name) is no longer ready" }
             // Both counts must rise, since a backend that was already down may only now be needed.
             if node.currentMetrics.backendsDown > max(elsewhere, node.baselineMetrics.backendsDown),
-                !usesRefinedCounts
-                    || node.currentMetrics.neededBackendsDown
-                        > max(neededElsewhere, node.baselineMetrics.neededBackendsDown)
+                node.currentMetrics.neededBackendsDown > max(neededElsewhere, node.baselineMetrics.neededBackendsDown)
             {
                 return
                     "backends down at \(name): \(node.currentMetrics.backendsDown), before the rollout \(node.baselineMetrics.backendsDown), on other hosts \(elsewhere)"
@@ -259,17 +253,13 @@ struct CanaryAnalysis {
     /// The metric that counts requests whose response head took longer than both twice the baseline's p90 and 25 ms.
     ///
     /// Errors are often instant, so the requests that the canary has repaired may be slow too. Cache hits do not
-    /// count if all nodes report them. Nil if they leave too few requests for a comparison.
+    /// count. Nil if they leave too few requests for a comparison.
     private func slowRequestMetric(before: RequestOutcomeCounts, others: RequestOutcomeCounts) -> CanaryMetric? {
-        let excludesHits: Bool =
-            [before, others, canaryOutcomes].contains { $0.hits > 0 }
-            && lastStatusesByNode.values.allSatisfy(\.currentMetrics.countsHits)
+        let excludesHits: Bool = [before, others, canaryOutcomes].contains { $0.hits > 0 }
         let reference: RequestOutcomeCounts = isOnlyStep ? before : others
         if excludesHits, reference.withoutHits.requests < Self.minBaselineRequests { return nil }
-        let endsAtHead: Bool = usesRefinedCounts
-        let measured: (RequestOutcomeCounts) -> RequestOutcomeCounts = { outcomes in
-            let timed: RequestOutcomeCounts = endsAtHead ? outcomes.timedToHead : outcomes
-            return excludesHits ? timed.withoutHits : timed
+        let measured: (RequestOutcomeCounts) -> RequestOutcomeCounts = {
+            excludesHits ? $0.timedToHead.withoutHits : $0.timedToHead
         }
         let baselines: [RequestOutcomeCounts] = [before, others].map(measured)
         let hitShare: Double = excludesHits ? Double(reference.hits) / Double(reference.requests) : 0

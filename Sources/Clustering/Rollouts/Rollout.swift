@@ -80,8 +80,7 @@ package struct Rollout: BinaryPackable, Sendable, Equatable {
 
     /// The rollout's ID, made of its ``generation`` in the high 32 bits, two option flags and 30 random bits.
     ///
-    /// The generation and flags are stored here because the older release 52edda9d drops unknown fields but preserves
-    /// the ID. IDs created by that release are entirely random.
+    /// The IDs of placeholders, and of some stored rollouts, are entirely random.
     package var id: UInt64 = 0
     package var revision = ConfigurationRevision()
     /// The configuration revision served before this rollout, or nil if hosts used only their local configuration
@@ -118,8 +117,7 @@ package struct Rollout: BinaryPackable, Sendable, Equatable {
 
     /// The rollout's position in the sequence of successful rollouts; unlike the revision number, it does not count failed ones.
     ///
-    /// The older release 52edda9d records no generation, so its rollouts use their revision number, which exceeds the
-    /// generations of all their predecessors.
+    /// A rollout with a random ID uses its revision number, which exceeds the generations of all its predecessors.
     var generation: Int { idEncodesGeneration ? Int(id >> 32) : revision.number }
 
     var flags: Flags {

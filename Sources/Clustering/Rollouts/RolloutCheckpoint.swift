@@ -20,8 +20,7 @@ package struct RolloutCheckpoint: BinaryPackable, Sendable, Equatable {
             guard BinaryPacker.read(body, into: &self) else { return nil }
             return
         }
-        // A checkpoint written by release 52edda9d contains only the rollout history, so derive the served revision
-        // from it.
+        // The format without a checksum contains only the rollout history, so derive the served revision from it.
         guard BinaryPacker.read(contents, into: &history), contents == BinaryPacker.encode(history) else { return nil }
         servedRevision = history.latestAttempt?.baseRevision
     }

@@ -16,7 +16,7 @@ package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
     /// The IDs that identify this history's cluster after its rollouts were pruned and its hosts replaced, sorted.
     ///
     /// The first commit adds an ID. Both sides of a partition may add one, and a stopped host may know either, so a
-    /// merge keeps both. Releases before protocol 12 drop the lineage.
+    /// merge keeps both. A history that was stored without a lineage has none until its next commit.
     package private(set) var lineage: [String] = []
 
     package init() {}
@@ -164,8 +164,8 @@ package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
 
     /// Appends a placeholder rollout that names the winning revision if the latest rollout lost to a concurrent one.
     ///
-    /// The older release 52edda9d looks only at the latest rollout, and serves its base revision if it failed. The
-    /// placeholder is therefore marked as failed, with the winner as its base. All nodes derive the same placeholder.
+    /// The placeholder becomes the latest attempt, which cancels a rollout that runs on the losing revision. It is marked
+    /// as failed, with the winner as its base. All nodes derive the same placeholder.
     mutating func addPlaceholderForWinningRevision() {
         guard let latestAttempt, let committedRolloutInEffect, latestAttempt.revision.number < .max,
             (latestAttempt.state == .done ? latestAttempt.revision : latestAttempt.baseRevision)
@@ -190,6 +190,6 @@ package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
         if packer.isDecoding { committedRolloutInEffect = committedRollouts.first }
     }
 
-    /// Packs the lineage, which must follow all fields of the enclosing format that older releases read.
+    /// Packs the lineage, which comes after the other fields of the enclosing message or file.
     package mutating func packLineage(_ packer: inout BinaryPacker) { packer.packStrings(&lineage) }
 }

@@ -11,8 +11,6 @@ package struct RequestOutcomeCounts: BinaryPackable, Sendable, Equatable {
     /// Requests with a 4xx status, and failed TLS handshakes.
     package var clientErrors = 0
     /// The total number of responses, used to compute the fraction of each kind, such as redirects.
-    ///
-    /// It is 0 for nodes on the older release 52edda9d, which do not report it.
     package var responses = 0
     package var redirects = 0
     /// Responses with a 2xx status that Apus generated.
@@ -105,9 +103,9 @@ package struct CanaryHealthMetrics: BinaryPackable, Sendable, Equatable {
     /// Whether the node is ready or deliberately draining.
     package var isHealthy = true
     package var listeners: [ListenerUsage] = []
-    /// Whether the outcomes tell cache hits from other requests, which those of 0.4.0 do not.
+    /// Tells members that the outcomes distinguish cache hits; they may otherwise compare hits as well.
     package var countsHits: Bool = false
-    /// Whether ``neededBackendsDown`` and the times to the response head are set, which those of 0.5.0 are not.
+    /// Tells members that ``neededBackendsDown`` and the times to the response head are set; they may otherwise ignore both.
     package var hasRefinedCounts: Bool = false
 
     package init() {}
@@ -116,8 +114,7 @@ package struct CanaryHealthMetrics: BinaryPackable, Sendable, Equatable {
         outcomes.pack(&packer)
         packer.packInteger(&backendsDown)
         packer.packBool(&isHealthy)
-        // Serialize the newer counters of `outcomes` last. Next to its other counters, they would shift the fields that
-        // older releases read.
+        // Members read these fields by position, so the remaining counters of `outcomes` cannot move into its `pack`.
         packer.packInteger(&outcomes.responses)
         packer.packInteger(&outcomes.redirects)
         packer.packInteger(&outcomes.localResponses)

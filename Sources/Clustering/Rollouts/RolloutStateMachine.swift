@@ -146,10 +146,10 @@ package struct RolloutStateMachine: Sendable {
     /// Determines from all nodes' statuses how many rollout steps (batches of hosts) have validated the new configuration.
     ///
     /// `departedHosts` need not validate.
-    package mutating func recordValidation(
+    private mutating func recordValidation(
         _ statuses: [String: RolloutNodeStatus],
         hostsByLiveNode: [String: String],
-        departedHosts: Set<String> = []
+        departedHosts: Set<String>
     ) {
         guard let rollout = runningRollout, rollout.startedStepCount == 0 else { return }
         let pending = hostsByLiveNode.filter { statuses[$0.key]?.hasFinishedValidation(ofRollout: rollout.id) != true }

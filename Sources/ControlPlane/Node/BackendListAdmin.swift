@@ -83,17 +83,11 @@ struct BackendListAdmin: Sendable {
 
     private func makeResponse(_ subject: BackendOverride.Subject) async -> AddRemoveBackendResponse {
         let backendOverride = await self.activeOverrides().first { $0.subject == subject }
-        let earlier = await self.cluster.report().members.filter { member in
-            let isLiving = member.state == .alive || member.state == .suspect
-            return isLiving
-                && member.protocolNumber.map { $0 < GossipProtocolVersion.firstWithBackendAdditions } ?? false
-        }
         return AddRemoveBackendResponse(
             pool: subject.pool,
             address: subject.backend,
             backendOverride: backendOverride.map { BackendListOverrideReport($0, now: WallClock.unixMilliseconds) },
-            persistenceError: await self.cluster.waitUntilOverridesSaved(.addition),
-            outdatedMembers: earlier.map(\.identity.name)
+            persistenceError: await self.cluster.waitUntilOverridesSaved(.addition)
         )
     }
 

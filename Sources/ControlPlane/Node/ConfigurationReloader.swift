@@ -1,9 +1,9 @@
 import ApusConfiguration
+import Base
 import Control
 import Discovery
 import Logging
 import NIOConcurrencyHelpers
-import NIOPosix
 import Proxy
 import Routing
 import Statistics
@@ -14,11 +14,7 @@ final class ConfigurationReloader: Sendable {
     /// The maximum number of errors logged for a rejected configuration.
     private static let maxLoggedErrors = 100
     /// A dedicated thread for parsing, so that a large configuration does not stall threads that serve requests.
-    private static let parserThread = {
-        let thread = NIOThreadPool(numberOfThreads: 1)
-        thread.start()
-        return thread
-    }()
+    private static let parserThread: BlockingQueue = BlockingQueue(maxThreads: 1, keepsThread: true)
 
     private let proxy: ProxyServer
     private let discovery: Discovery
@@ -56,6 +52,7 @@ final class ConfigurationReloader: Sendable {
         self.prepareKeyReload = prepareKeyReload
         self.activeConfiguration = NIOLockedValueBox(configuration)
         self.dynamicSourceErrors = sourceErrors
+        Self.parserThread.startThread()
         self.logErrors(configuration.dynamicSourceErrors, alreadyLogged: [])
     }
 
@@ -174,7 +171,7 @@ final class ConfigurationReloader: Sendable {
     /// Returns an error, instead of throwing, if only a listener failed and the rest was applied.
     private func loadAndApplyConfiguration(mayEmptyPools: Bool) async throws -> (any Error)? {
         let current = self.activeConfiguration.withLockedValue { $0 }
-        let next = try await Self.parserThread.runIfActive { [load = self.loadConfiguration] in
+        let next = try await Self.parserThread.run { [load = self.loadConfiguration] in
             current.with(fileConfiguration: try load())
         }
         let configuration = next.fileConfiguration
@@ -312,7 +309,7 @@ extension ConfigurationReloader {
         guard !self.readiness.isShuttingDown else { return true }
         let current = self.activeConfiguration.withLockedValue { $0 }
         do {
-            let next = try await Self.parserThread.runIfActive { change(current) }
+            let next = try await Self.parserThread.run { change(current) }
             if next.differsOnlyInBackends(from: current) {
                 self.recordAsActive(next)
                 if next.effectiveConfiguration.pools != current.effectiveConfiguration.pools {

@@ -29,6 +29,7 @@ extension Node {
             name: context.name,
             isSharedWithCluster: isShared,
             directory: context.configuration.node.stateDirectory,
+            problems: context.directory.problems,
             issuedCertificates: proxy.issuedCertificates,
             listeners: { proxy.tlsListeners },
             readiness: readiness,

@@ -128,6 +128,7 @@ extension Node {
             stateDirectory: context.configuration.node.stateDirectory
         )
         settings.adoptedFiles = context.directory.adoptedFiles(of: .overrides)
+        settings.stateFileProblems = context.directory.problems
         guard let section else { return settings }
         settings.advertiseAddress = try section.advertisedAddress?.socketAddress
         settings.seeds = section.seedAddresses.compactMap { endpoint in
@@ -200,10 +201,7 @@ extension Configuration.Cluster.Security {
 extension CertificateManager {
     fileprivate func updateMembers(from view: ClusterView) {
         guard self.isSharedWithCluster else { return }
-        let others = view.liveMembers.filter { member in
-            member.identity.name != view.localIdentity.name
-                && member.protocolNumber ?? 0 >= GossipProtocolVersion.firstWithCertificates
-        }
+        let others = view.liveMembers.filter { $0.identity.name != view.localIdentity.name && $0.acceptsQueries }
         self.membersChanged(others.map(\.identity.name), localName: view.localIdentity.name)
     }
 }

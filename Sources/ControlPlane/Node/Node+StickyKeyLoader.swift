@@ -3,8 +3,6 @@ import Backends
 import Cluster
 import Glibc
 import Gossip
-import Logging
-import NIOConcurrencyHelpers
 import Proxy
 
 extension Node {
@@ -25,11 +23,16 @@ extension Node {
     ///
     /// They come from the cluster's key file, or else from a file generated in the state directory so that they survive
     /// a restart. Instances that share the directory share the file.
-    static func makeCookieAndQUICKeySource(logger: Logger) -> QUICSharedState.KeySource {
-        let ephemeral = NIOLockedValueBox<KeyRing?>(nil)
+    static func makeCookieAndQUICKeySource(_ context: ClusterContext) -> QUICSharedState.KeySource {
+        let generated: GeneratedKeyFile = GeneratedKeyFile(
+            in: context.configuration.node.stateDirectory,
+            problems: context.directory.problems,
+            logger: context.logger
+        )
         return { configuration in
             if case .keyFile(let path)? = configuration.cluster?.security { return try ClusterKeyFile.read(at: path) }
-            return try Self.loadOrCreateLocalKeys(configuration, inMemoryFallback: ephemeral, logger: logger)
+            let isConfigured: Bool = configuration.pools.contains { $0.stickySessions?.keyFile == generated.path }
+            return try isConfigured ? ClusterKeyFile.read(at: generated.path) : generated.load()
         }
     }
 
@@ -64,43 +67,5 @@ extension Node {
                 isWarning: true
             )
         ]
-    }
-
-    /// Loads or creates the key file in the state directory.
-    ///
-    /// Falls back to an in-memory key if that fails.
-    private static func loadOrCreateLocalKeys(
-        _ configuration: Configuration,
-        inMemoryFallback: NIOLockedValueBox<KeyRing?>,
-        logger: Logger
-    ) throws -> KeyRing {
-        var generator = SystemRandomNumberGenerator()
-        let path = "\(configuration.node.stateDirectory)/sticky.key"
-        do {
-            return try ClusterKeyFile.readOrCreate(at: path, using: &generator)
-        } catch {
-            // Fall back to an in-memory key only if the key file cannot be read or created. The operator must fix a
-            // file with invalid contents.
-            guard error.isInaccessible else { throw error }
-            if let ring = inMemoryFallback.withLockedValue({ $0 }) { return ring }
-            let reasons: Logger.Metadata = ["reason": "\(error)"]
-            logger.warning("cannot persist the sticky cookie key: sessions end on restart", metadata: reasons)
-            let text = "\(ClusterKey.generateBase64(using: &generator))\n"
-            let ring = try ClusterKeyFile.parse(Array(text.utf8), fileName: path)
-            inMemoryFallback.withLockedValue { $0 = ring }
-            return ring
-        }
-    }
-}
-
-extension KeyFileError {
-    /// Whether the key file could not be read or created.
-    fileprivate var isInaccessible: Bool {
-        self.issues.contains { failure in
-            switch failure.problem {
-            case .unreadable, .notCreated, .notRegularFile: true
-            default: false
-            }
-        }
     }
 }

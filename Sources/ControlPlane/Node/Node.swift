@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 import Certificates
 import Cluster
 import Control
@@ -76,8 +77,8 @@ package final class Node: Sendable {
         let lists = AddressListDownloader(on: controlLoop, logger: logger)
         let lookup = lookup ?? Resolver(configuration.resolver)
         let discovery = Discovery(nameResolver: lookup, fetching: { await lists.fetch($0, $1) }, logger: logger)
-        let proxy = try Self.makeProxy(configuration, discovery, self.name, controlLoop, inherited, logger: logger)
         let part = ClusterContext(configuration, name: self.name, instance: instance, directory: directory, logger)
+        let proxy = try Self.makeProxy(part, discovery, controlLoop, inherited)
         let readiness = NodeReadiness(proxy: proxy, part) { discovery.neverLoadedSourceNames }
         let observer = StatisticsSampler(of: proxy, readiness: readiness, discovery: discovery)
         (self.discovery, self.proxy, self.readiness, self.statisticsSampler) = (discovery, proxy, readiness, observer)
@@ -126,14 +127,13 @@ package final class Node: Sendable {
     }
 
     private static func makeProxy(
-        _ configuration: Configuration,
+        _ context: ClusterContext,
         _ discovery: Discovery,
-        _ nodeName: String,
         _ controlLoop: any EventLoop,
-        _ inheritedSockets: [InheritedSocket],
-        logger: Logger
+        _ inheritedSockets: [InheritedSocket]
     ) throws -> ProxyServer {
-        let keys = self.makeCookieAndQUICKeySource(logger: logger)
+        let (configuration, nodeName, logger) = (context.configuration, context.name, context.logger)
+        let keys = self.makeCookieAndQUICKeySource(context)
         return try ProxyServer(
             configuration: discovery.applyWithoutLookups(configuration),
             nodeName: nodeName,
@@ -190,6 +190,7 @@ package final class Node: Sendable {
             signals + self.healthAdminAndMetricsServers + clusterServices + ingresses
             + self.auxiliaryClusterServices.services + [
                 self.statisticsSampler, self.backendOverrideCleanup,
+                StateFileRetryService(problems: self.directory.problems),
                 ProxyService(
                     waitUntilControlEndpointsBound: {
                         try await self.waitUntilEndpointsBound()
@@ -244,6 +245,7 @@ package final class Node: Sendable {
         await self.cluster.close()
         self.auxiliaryClusterServices.shutDown()
         self.runMarker.remove()
+        self.directory.problems.removeAll()
         self.directory.unlock()
         try? await self.controlEventLoopGroup.shutdownGracefully()
     }
@@ -328,7 +330,7 @@ package final class Node: Sendable {
     static func hostName() -> String {
         var buffer = [CChar](repeating: 0, count: 256)
         let result = gethostname(&buffer, buffer.count - 1)
-        let name = String(decoding: buffer.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        let name = String(nulTerminated: buffer)
         return result == 0 && !name.isEmpty ? name : "apus"
     }
 }

@@ -148,9 +148,6 @@ enum NodeMetricCatalog {
     private static let tcpListenerMetrics: [MetricDefinition<ListenerReport.BackendTCPStats>] = [
         .gauge("apus_stream_connections", "Open backend connections of TCP listeners.") { $0.openConnections },
         .counter("apus_stream_begun_total", "Backend connections opened by TCP listeners.") { $0.totalConnections },
-        // This deprecated name is kept for compatibility. OpenMetrics strips `_total`, so there it collides with the
-        // gauge `apus_stream_connections`.
-        .counter("apus_stream_connections_total", "Old name of apus_stream_begun_total.") { $0.totalConnections },
         .counter("apus_stream_received_bytes_total", "Bytes forwarded from clients to backends.") { $0.bytesReceived },
         .counter("apus_stream_sent_bytes_total", "Bytes forwarded from backends to clients.") { $0.bytesSent },
     ]

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Base
 import Control
 import Kubernetes
 import NIOConcurrencyHelpers
@@ -48,6 +49,7 @@ final class NodeReadiness: Sendable {
     }
 
     private let proxy: ProxyServer
+    private let rpc: MemberRPC
     private let isClustered: Bool
     private let unloadedBackendLists: @Sendable () -> [String]?
     private let ingressController: IngressController?
@@ -58,6 +60,8 @@ final class NodeReadiness: Sendable {
     let overdueCertificates: NIOLockedValueBox<[String]> = NIOLockedValueBox([])
     /// The state of the on-demand certificates, which does not affect readiness either.
     let onDemand: NIOLockedValueBox<DomainService.Summary> = NIOLockedValueBox(DomainService.Summary())
+    /// The state files that could not be saved, which do not affect readiness either.
+    let stateFiles: StateFileProblems
     /// When the node found that its previous run had crashed, which does not affect readiness either.
     let crashDetectedAt: NIOLockedValueBox<ContinuousClock.Instant?> = NIOLockedValueBox(nil)
 
@@ -71,6 +75,8 @@ final class NodeReadiness: Sendable {
     {
         self.ingressController = context.ingressController
         self.proxy = proxy
+        self.stateFiles = context.directory.problems
+        self.rpc = context.rpc
         self.isClustered = context.configuration.cluster != nil
         self.unloadedBackendLists = unloadedBackendLists
     }
@@ -160,7 +166,11 @@ final class NodeReadiness: Sendable {
     var sameHostInstances: [SameHostInstance] { self.proxy.clusterBridge.sameHostInstances }
 
     /// Whether the node still waits for health results or cluster state before it opens its listeners.
-    var isWaitingToServe: Bool { self.state.withLockedValue { !$0.areListenersOpen && !$0.isDraining } }
+    ///
+    /// False while an outdated member is live: that wait has no deadline, and must not block `systemctl` forever.
+    var isWaitingToServe: Bool {
+        self.state.withLockedValue { !$0.areListenersOpen && !$0.isDraining } && self.rpc.outdatedMembers.isEmpty
+    }
 
     var areListenersOpen: Bool { self.state.withLockedValue { $0.areListenersOpen } }
 

@@ -67,12 +67,13 @@ struct ProxyService: Service {
             group.addTask { await Ticker.run(every: Self.accessLogFlushInterval) { self.proxy.accessLogs.flush() } }
             group.addTask {
                 await self.runPeriodically(Self.logWritabilityCheckInterval) {
-                    self.proxy.accessLogs.logWriteProblems()
-                    NodeLog.shared.logSyslogProblems()
+                    self.proxy.accessLogs.checkOutputs()
+                    NodeLog.shared.checkOutputs()
                 }
             }
             group.addTask { await self.runPeriodically(Self.spanExportInterval) { self.proxy.exportSpans() } }
             group.addTask { await self.runPeriodically(.seconds(1)) { await self.proxy.sweepCache() } }
+            group.addTask { await self.runPeriodically(.seconds(5)) { self.proxy.sweepCredentials() } }
             group.addTask {
                 await self.runPeriodically(Self.failedRequestLogInterval) { await self.proxy.failureLogger.flush() }
             }

@@ -2,9 +2,6 @@ package import Base
 
 /// A problem that only the affected node can detect, and that it reports to the other members.
 package struct NodeProblem: BinaryPackable, Sendable, Equatable {
-    /// The kind of a failed reload, the only problem that releases up to 0.4.0 exchange.
-    static let reloadKind: String = "reload"
-
     /// The label in `apus_problems`, which may be from a newer release.
     package var kind: String = ""
     /// The severity: `error` or `warning`.

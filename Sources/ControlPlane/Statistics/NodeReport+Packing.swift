@@ -12,15 +12,11 @@ extension NodeReport: BinaryPackable {
         packer.packList(&certificates)
         packer.packList(&recentLogMessages)
         packer.packList(&sourceDiagnostics)
-        // Releases up to 0.4.0 send and read only this list of problems.
-        var reloadFailures: [ConfigurationSourceDiagnostic] = problems.filter { $0.kind == NodeProblem.reloadKind }
-            .map { ConfigurationSourceDiagnostic(sourceName: "", level: $0.level, text: $0.text) }
-        packer.packList(&reloadFailures)
+        // Members read the fields by position, so this unused list keeps its place.
+        var unused: [ConfigurationSourceDiagnostic] = []
+        packer.packList(&unused)
         packer.packOptional(&cache)
         packer.packList(&problems)
-        if problems.isEmpty {
-            problems = reloadFailures.map { NodeProblem(kind: NodeProblem.reloadKind, level: $0.level, text: $0.text) }
-        }
     }
 }
 

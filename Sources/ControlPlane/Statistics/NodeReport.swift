@@ -50,7 +50,7 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
     package var file = ""
     /// When the certificate expires, in Unix seconds.
     package var expiryUnixSeconds = 0
-    /// The seconds before the expiry from which the certificate needs attention; nil from releases up to 0.5.0.
+    /// The seconds before the expiry from which the certificate needs attention.
     package var warningSeconds: Int?
     /// The members whose certificate has a different expiry.
     package var differingExpiries: [MemberCertificateExpiry]?

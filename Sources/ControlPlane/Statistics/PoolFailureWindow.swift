@@ -7,7 +7,7 @@ package struct PoolFailureWindow: BinaryPackable, Sendable, Equatable {
     /// The share of failed requests above which a pool has a problem.
     package static let maxFailureShare: Double = 0.05
 
-    /// False in reports of releases up to 0.5.0.
+    /// Tells members that the window is filled in; they may otherwise report a problem after a single failure.
     package var isMeasured: Bool = false
     /// The requests in the window; 0 unless more than ``maxFailureShare`` of them failed.
     package var requests: Int = 0
@@ -32,19 +32,14 @@ package struct PoolFailureWindow: BinaryPackable, Sendable, Equatable {
 }
 
 extension PoolReport {
-    /// Returns the sum of two members' windows, which is unmeasured if one has failures that its window lacks.
+    /// Returns the sum of two members' windows.
     func failureWindow(adding other: PoolReport) -> PoolFailureWindow {
         var sum: PoolFailureWindow = failureWindow
-        sum.isMeasured = !hasUnmeasuredFailures && !other.hasUnmeasuredFailures
         sum.requests &+= other.failureWindow.requests
         sum.failures &+= other.failureWindow.failures
         sum.endsWithFailure = sum.endsWithFailure || other.failureWindow.endsWithFailure
         sum.hasRejectedClients = sum.hasRejectedClients || other.failureWindow.hasRejectedClients
         sum.failedAttempts &+= other.failureWindow.failedAttempts
         return sum
-    }
-
-    private var hasUnmeasuredFailures: Bool {
-        !failureWindow.isMeasured && (traffic.failures > 0 || backends.contains { $0.traffic.failures > 0 })
     }
 }

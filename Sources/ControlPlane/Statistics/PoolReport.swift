@@ -38,7 +38,7 @@ package struct PoolReport: Sendable, Equatable {
     package var approximateLimitReason: String?
     /// The zones in order of preference; nil if the pool does not route by zone.
     package var zones: [Zone]?
-    /// The service discovery sources, such as files and DNS names; nil if an older node does not report them.
+    /// The service discovery sources, such as files and DNS names.
     package var discoverySources: [DiscoverySource]?
     /// The counters of removed backends, which keep the pool's totals monotonic.
     package var removedBackendCounts = BackendReport.CumulativeCounters()

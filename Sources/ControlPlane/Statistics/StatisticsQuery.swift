@@ -15,14 +15,12 @@ package struct StatisticsQuery: BinaryPackable, Sendable, Equatable {
     private var requestedContentRawValue: UInt8 = 0
     /// The pool of the requested backend, or nil for the time series of the node and all pools.
     ///
-    /// In a query for a report, it asks for the current state of only this pool. Releases up to 0.2.0 ignore it there.
+    /// In a query for a report, it asks for the current state of only this pool.
     package var pool: String?
     package var backend: String?
     /// The number of the last five-second interval of traffic history that the requester has; only later ones are returned.
     package var lastKnownTimeStep: UInt64 = 0
-    /// The requester's clock in Unix milliseconds.
-    ///
-    /// Earlier releases send 0.
+    /// The requester's clock in Unix milliseconds, or 0 if the query needs none.
     private var requesterUnixMilliseconds: UInt64 = 0
 
     package init() {}

@@ -53,11 +53,10 @@ package final class OpenFile: Sendable {
     }
 
     deinit {
-        if self.fileSystem.isNetworkFileSystem {
-            self.fileSystem.queue.submit { [descriptor] in OpenFile.closeAndDecrementOpenCount(descriptor) }
-        } else {
-            Self.closeAndDecrementOpenCount(self.descriptor)
-        }
+        let isQueued: Bool =
+            self.fileSystem.isNetworkFileSystem
+            && self.fileSystem.queue.submit { [descriptor] in OpenFile.closeAndDecrementOpenCount(descriptor) }
+        if !isQueued { Self.closeAndDecrementOpenCount(self.descriptor) }
     }
 
     private static func closeAndDecrementOpenCount(_ descriptor: CInt) {

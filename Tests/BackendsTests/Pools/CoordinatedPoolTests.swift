@@ -1,5 +1,6 @@
 import Balancing
 import Base
+import ClusterLimits
 import Gossip
 import Logging
 import NIOEmbedded
@@ -44,6 +45,16 @@ import Testing
                 isTCPOnly: false
             )
         }
+    }
+
+    /// Adds draining members, which take no share, until there are too many for exact limits.
+    private func crowded(_ members: [ClusterView.Member]) -> [ClusterView.Member] {
+        members
+            + (0..<LimitTiming.maxMembers).map { index in
+                var member = members[0]
+                (member.identity.name, member.metadata.isDraining) = ("draining-\(index)", true)
+                return member
+            }
     }
 
     private func sendReport(_ supervisor: PoolSupervisor, _ counts: [Int], from member: String) {
@@ -190,9 +201,8 @@ import Testing
 
     @Test func a_member_without_the_pool_has_no_load_there() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "max_connections: 100")
-        var members = try self.members("own", "b")
         // Only approximate limits depend on load reports.
-        members[1].protocolNumber = GossipProtocolVersion.firstWithQueryTopics
+        let members = try self.crowded(self.members("own", "b"))
         let bridge = self.bridge(of: supervisor, among: members)
         let slots = try #require(supervisor.sharedPool.requestSlots)
         func free() -> Int {
@@ -331,12 +341,11 @@ import Testing
         #expect(supervisor.remoteInFlightCount(ofBackend: 1) == 2)
     }
 
-    @Test func limits_are_approximate_beside_an_older_release() throws {
+    @Test func limits_are_approximate_among_too_many_members() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "max_connections: 10")
-        var members = try self.members("own", "b")
-        members[1].protocolNumber = GossipProtocolVersion.firstWithQueryTopics
+        let members = try self.crowded(self.members("own", "b"))
         let bridge = self.bridge(of: supervisor, among: members)
-        #expect(bridge.approximateLimitReason(ofPool: supervisor.sharedPool.settings.name) == "older_member")
+        #expect(bridge.approximateLimitReason(ofPool: supervisor.sharedPool.settings.name) == "too_many_members")
         #expect(
             supervisor.sharedPool.connectionQuota?.admits(rank: 0) == true
                 && supervisor.sharedPool.requestSlots?.capacity == 5

@@ -107,13 +107,13 @@ struct SelfDrainedPoolTests {
         #expect(after.backends[0].selfDrain == before.backends[0].selfDrain)
     }
 
-    @Test(arguments: [false, true]) func every_node_checks_beside_an_older_member(hasOlder: Bool) throws {
+    @Test func drain_statuses_need_no_checks_on_every_node() throws {
         let supervisor = try supervisor()
         defer { supervisor.stop() }
-        (supervisor.healthCheckingMembers, supervisor.hasMemberWithoutSelfDrains) = (["one", "two", "three"], hasOlder)
+        supervisor.healthCheckingMembers = ["one", "two", "three"]
         supervisor.assignHealthChecks()
         _ = supervisor.receive(.init(isUp: true, consecutiveResults: 3, age: .zero), aboutBackend: 0, from: "one")
         respond([200], in: supervisor)
-        #expect(supervisor.backends[0].healthState?.isCheckingLocally == hasOlder)
+        #expect(supervisor.backends[0].healthState?.isCheckingLocally == false)
     }
 }

@@ -88,9 +88,9 @@ import Testing
         #expect(network.nodes[0].machine.unconfirmedMembers(count: 1) == [])
     }
 
-    @Test func aMemberWithoutACacheIsNeitherCalledNorAwaited() {
+    @Test func aMemberThatHasLeftIsNeitherCalledNorAwaited() {
         var machine = PurgeStateMachine(sender: 1)
-        machine.setMembers([.init(name: "old", epoch: 1, isLive: true, mayCache: false)], localName: "new")
+        machine.setMembers([.init(name: "old", epoch: 1, isLive: false, mayCache: false)], localName: "new")
         machine.publish([.all])
         let calls = machine.startCalls(now: .zero)
         #expect(calls.isEmpty && machine.unconfirmedMembers(count: 1) == [])

@@ -107,7 +107,7 @@ import Testing
             $0.nodes[count - 1].disk += [record(serial: 71, days: days, generation: 9), stale]
         }
         #expect(served(cluster) == ["a.70"] && cluster.orders["a.test"] == nil)
-        // Older releases compare only generations.
+        // The record must also win by its generation alone.
         #expect(cluster.nodes[0].disk.contains { $0.subject == job.certificateRecordKey && $0.generation == 10 })
         #expect(cluster.nodes[0].machine.domainsWithFailedOrder == [])
     }

@@ -141,7 +141,7 @@ import Testing
         #expect(cluster.nodes[0].machine.accountsByDirectoryURL[job.acmeDirectoryURL] != nil)
         cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccountURL: url))))
         #expect(cluster.nodes[0].machine.accountsByDirectoryURL[job.acmeDirectoryURL] == nil)
-        // Earlier releases treat any record with a key and a URL as an account.
+        // Any record with a key and a URL would be read as an account.
         #expect(
             cluster.nodes[0].machine.store.records[ClusterACMEAccount.recordKey(job.acmeDirectoryURL)]?.text == "{}"
         )

@@ -86,11 +86,10 @@ struct ConnectionReuseTests {
         }
     }
 
-    @Test("a member on 0.4.0 gets a connection per query, and so does a large request", arguments: [false, true])
-    func noReuse(isLarge: Bool) async throws {
+    @Test("a large request gets its own connection")
+    func noReuse() async throws {
         try await self.withPair { pair in
-            if !isLarge { pair.member.protocolNumber = 11 }
-            for _ in 0..<3 { try await pair.expectResponse(to: [UInt8](repeating: 1, count: isLarge ? 20_000 : 1)) }
+            for _ in 0..<3 { try await pair.expectResponse(to: [UInt8](repeating: 1, count: 20_000)) }
             try await pair.firewall.record.until { $0.closed == 3 }
             #expect(pair.opened == 3)
             #expect(try await pair.idleCount(of: pair.client) + pair.idleCount(of: pair.server) == 0)

@@ -66,15 +66,6 @@ struct HealthReportCodingTests {
         #expect(reader.readHealthReports() == reports)
     }
 
-    @Test("the uptime field is compatible with older releases")
-    func compatible() throws {
-        let withUptime = try self.body([self.healthReport(1, upFor: 500), self.healthReport(2, upFor: nil)])
-        let withoutUptime = try self.body([self.healthReport(1, upFor: nil), self.healthReport(2, upFor: nil)])
-        // The new field follows all older ones, so an older reader sees the same bytes.
-        #expect(withUptime.starts(with: withoutUptime) && withUptime.count > withoutUptime.count)
-        #expect(try self.read(withoutUptime)?.healthReports.map(\.upForMilliseconds) == [nil, nil])
-    }
-
     @Test("a truncated or out-of-range uptime invalidates the message without trapping")
     func malformed() throws {
         let withUptime = try self.body([self.healthReport(1, upFor: 500), self.healthReport(2, upFor: 700)])
@@ -107,8 +98,13 @@ struct HealthReportCodingTests {
     func limit() throws {
         var own = LoadReportMessageBuilder()
         own.update((0..<500 as Range<UInt64>).map { self.healthReport($0, upFor: .max) }, now: .zero, maxCount: 1_000)
-        for part in own.nextMessages(now: .seconds(1), refreshPeriod: .zero, maxMessageBytes: 1_100, wantsRelay: false)
-        {
+        for part in own.nextMessages(
+            now: .seconds(1),
+            refreshPeriod: .zero,
+            maxMessageBytes: 1_100,
+            wantsRelay: false,
+            bytesPerSecond: 600_000
+        ) {
             var writer = PayloadWriter(maxBytes: 1_100)
             let isIn = writer.writeLoadReport(part)
             #expect(isIn && !part.healthReports.isEmpty)

@@ -27,7 +27,6 @@ import Testing
         #expect(PeerQuery.adding(.init(slot: 3, number: 300), to: [1, 23, 1, 9]) == [1, 23, 1, 9, 30, 3, 3, 0xAC, 2])
     }
 
-    /// Older releases behave the same way, since they skip the unknown message kind.
     @Test func gossip_machine_ignores_peer_queries() {
         var harness = GossipHarness.running(1)
         let query = PeerQuery.encode(request: [1], settings: GossipSettings())

@@ -99,25 +99,6 @@ import Testing
         #expect(network.isConverged)
     }
 
-    @Test func an_earlier_release_is_not_queried() throws {
-        var harness = GossipHarness.running(1)
-        harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: 2, sequence: 1)) }
-        harness.step(.surveyConnectivity)
-        let effects = harness.advance(.seconds(1))
-        #expect(
-            !effects.exchanges.contains { exchange in
-                exchange.request.contains { if case .pathRequest = $0 { true } else { false } }
-            }
-        )
-        for exchange in effects.exchanges {
-            harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
-        }
-        let end = harness.advance(.seconds(16)) { if case .surveyCompleted = $0 { true } else { false } }
-        let findings = end.compactMap { if case .surveyCompleted(let findings) = $0 { findings } else { nil } }.first
-        #expect(try #require(findings).members.map(\.status) == [.unsupported, .responded])
-        #expect(findings?.failedPaths == [.init(from: "own", to: "m1", isUDPReachable: false, isTCPReachable: false)])
-    }
-
     @Test func check_runs_once_per_survey_and_is_shared_while_running() throws {
         var harness = GossipHarness.running(3)
         func requestSurvey(_ survey: UInt64) throws -> ConnectivityResponse {

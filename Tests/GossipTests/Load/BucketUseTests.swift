@@ -36,20 +36,6 @@ struct BucketUseTests {
         #expect(DecodedGossipMessage.all(.payload { $0.writeLoadReport(part) }) == [.load(part)])
     }
 
-    @Test("older releases can read the preceding fields")
-    func compatible() throws {
-        func body(_ uses: [LoadReport.RateLimitBucketUsage]) throws -> [UInt8] {
-            let payload = [UInt8].payload {
-                $0.writeLoadReport(LoadReportMessage(sequence: 3, report: self.report(uses)))
-            }
-            var reader = try #require(PayloadReader(payload))
-            _ = reader.nextMessageKind()
-            return reader.currentMessageBody
-        }
-        let (unreported, reported) = (try body([]), try body(self.uses(2)))
-        #expect(reported.starts(with: unreported) && reported.count > unreported.count)
-    }
-
     @Test("each use is sent once to every member")
     func once() {
         var harness = GossipHarness.running(2)

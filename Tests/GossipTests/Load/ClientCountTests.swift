@@ -41,20 +41,6 @@ struct ClientCountTests {
         #expect(DecodedGossipMessage.all(.payload { $0.writeLoadReport(part) }) == [.load(part)])
     }
 
-    @Test("older releases can read the preceding fields")
-    func compatible() throws {
-        func body(_ counts: [LoadReport.ClientCount]) throws -> [UInt8] {
-            let payload = [UInt8].payload {
-                $0.writeLoadReport(LoadReportMessage(sequence: 3, report: self.report(counts, uses: 2)))
-            }
-            var reader = try #require(PayloadReader(payload))
-            _ = reader.nextMessageKind()
-            return reader.currentMessageBody
-        }
-        let (unreported, reported) = (try body([]), try body(self.counts(2)))
-        #expect(reported.starts(with: unreported) && reported.count > unreported.count)
-    }
-
     @Test("a removed client is sent as 0, and packets stay within the size limit")
     func removedClient() {
         var harness = GossipHarness.running(1)

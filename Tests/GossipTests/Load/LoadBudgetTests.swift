@@ -10,9 +10,8 @@ import Testing
     private struct Stream {
         var builder = LoadReportMessageBuilder()
         var report = LoadReport(backendCounts: (0..<2_000).map { .init(key: BackendKey(rawValue: $0), inFlight: 0) })
-        var budget: Int?
-        /// Nil for a peer whose release expires nothing.
-        var expiry: PeerCountExpiry? = PeerCountExpiry()
+        var budget: Int
+        var expiry = PeerCountExpiry()
         var ticks = 0
         var bytes = 0
         var usage: UInt64 = 0
@@ -28,30 +27,25 @@ import Testing
                 refreshPeriod: .seconds(1),
                 maxMessageBytes: 1_100,
                 wantsRelay: true,
-                bytesPerSecond: budget,
-                peersExpireCounts: expiry != nil
+                bytesPerSecond: budget
             ) {
                 var writer = PayloadWriter(maxBytes: 1_101)
                 let fits = writer.writeLoadReport(message)
                 #expect(fits)
                 bytes += writer.bytes.count
                 guard !isLost else { continue }
-                expiry?.update(&message)
+                expiry.update(&message)
                 for count in message.report.backendCounts { known[count.key] = count.inFlight }
                 usage += message.report.rateLimitUsage.reduce(0) { $0 + $1.refillMicroseconds }
             }
         }
     }
 
-    @Test func idle_backends_are_listed_only_if_essential_or_for_older_members() {
-        var (sparse, dense) = (Stream(budget: 600_000), Stream(expiry: nil))
+    @Test func idle_backends_are_listed_only_if_essential() {
+        var sparse = Stream(budget: 600_000)
         sparse.report.essentialCounts = [sparse.report.backendCounts[1_500]]
-        for _ in 0..<10 {
-            sparse.tick()
-            dense.tick()
-        }
+        for _ in 0..<10 { sparse.tick() }
         #expect(sparse.bytes < 400 && sparse.known[BackendKey(rawValue: 1_500)] == 0)
-        #expect(dense.known.count == 2_000)
     }
 
     @Test(.long) func counts_outlast_an_outage_and_a_slow_refresh() {
@@ -64,9 +58,9 @@ import Testing
         }
     }
 
-    @Test(arguments: [(30, 10, true), (200, 60, true), (200, 10, false)])
-    func a_lost_zero_is_repaired(lostTicks: Int, repairTicks: Int, peerExpires: Bool) {
-        var stream = Stream(budget: 600_000, expiry: peerExpires ? PeerCountExpiry() : nil)
+    @Test(arguments: [(30, 10), (200, 60)])
+    func a_lost_zero_is_repaired(lostTicks: Int, repairTicks: Int) {
+        var stream = Stream(budget: 600_000)
         stream.report.backendCounts[7].inFlight = 3
         stream.tick()
         stream.report.backendCounts[7].inFlight = 0
@@ -76,7 +70,7 @@ import Testing
         #expect(stream.wrongCounts == 0)
     }
 
-    @Test(arguments: [nil, 1_200]) func changing_counts_do_not_crowd_out_rate_limit_usage(budget: Int?) {
+    @Test(arguments: [600_000, 1_200]) func changing_counts_do_not_crowd_out_rate_limit_usage(budget: Int) {
         var stream = Stream(budget: budget)
         for tick in 0..<40 {
             for index in 0..<2_000 { stream.report.backendCounts[index].inFlight += 1 }

@@ -66,7 +66,7 @@ import Testing
 
     @Test func many_changes_take_several_packets_and_no_more_than_four() {
         var harness = GossipHarness.running(1)
-        for tick in 0..<5 {
+        for tick in 1...5 {
             let effects = harness.step(.load(report(Array(repeating: tick, count: 2_000))))
             let parts = effects.sent(to: 1).compactMap(\.load)
             #expect(parts.count == 4)

@@ -108,7 +108,7 @@ import Testing
         #expect(loadAddressees(&harness) == [six])
     }
 
-    @Test func addresses_dropped_by_older_releases_are_restored() throws {
+    @Test func record_without_alternate_addresses_keeps_the_known_ones() throws {
         let six = try #require(Self.six)
         var harness = GossipHarness.running(2)
         func others() -> [PeerAddress]? {
@@ -116,21 +116,14 @@ import Testing
                 harness.machine.memberTable.entries[$0].alternateAddresses
             }
         }
-        // The record as an older release forwards it.
-        harness.deliver(2) { $0.writeMember(Self.record(1, others: nil)) }
-        #expect(others() == [])
-        let digest = harness.machine.digest
         harness.deliver(1) { $0.writeMember(Self.record(1)) }
-        #expect(others() == [six])
-        #expect(harness.machine.digest == digest)
-        harness.deliver(2) { $0.writeMember(Self.record(1, others: nil)) }
         harness.deliver(2) { $0.writeMember(Self.record(2, others: nil)) }
-        #expect(others() == [six])
-        harness.deliver(1) { $0.writeMember(Self.record(2, others: [])) }
+        #expect(others() == [six] && harness.incarnation(1) == 2)
+        harness.deliver(1) { $0.writeMember(Self.record(3, others: [])) }
         #expect(others() == [])
     }
 
-    @Test func alternate_addresses_follow_the_older_fields() {
+    @Test func truncated_alternate_addresses_invalidate_the_record() {
         let known = [UInt8].payload { $0.writeMember(Self.record(others: nil)) }
         let whole = [UInt8].payload { $0.writeMember(Self.record()) }
         // Version, kind and length come before the body.

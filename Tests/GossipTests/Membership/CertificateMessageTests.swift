@@ -2,30 +2,22 @@ import Testing
 
 @testable import Gossip
 
-/// Certificate sharing messages, which older releases must not receive.
+/// Certificate sharing messages.
 @Suite struct CertificateMessageTests {
-    /// A running node whose peers have announced these protocol numbers.
-    private func running(understanding numbers: UInt8...) -> GossipHarness {
-        var harness = GossipHarness.running(numbers.count)
-        for (index, number) in numbers.enumerated() {
-            harness.deliver(index + 1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: number, sequence: 1)) }
-        }
-        harness.recorded = []
-        return harness
-    }
+    private let current = GossipProtocolVersion.current
 
-    @Test func hash_is_broadcast_to_members_that_support_it() {
-        var harness = running(understanding: 6, 5, 7)
+    @Test func hash_is_broadcast_to_all_members() {
+        var harness = GossipHarness.running(announcing: current, nil, current)
         var notified: Set<PeerAddress> = []
         for effect in harness.step(.certificates(digest: 77)) {
             guard case .send(let payload, let address) = effect else { continue }
             if DecodedGossipMessage.all(payload).contains(.certificateDigest(77)) { notified.insert(address) }
         }
-        #expect(notified == [GossipHarness.address(1), GossipHarness.address(3)])
+        #expect(notified == Set((1...3).map(GossipHarness.address)))
     }
 
     @Test func hash_is_repeated_with_digests() {
-        var harness = running(understanding: 6)
+        var harness = GossipHarness.running(announcing: current)
         harness.step(.certificates(digest: 77))
         let sent = harness.advance(.seconds(3)).compactMap { effect -> [DecodedGossipMessage]? in
             if case .send(let payload, _) = effect { DecodedGossipMessage.all(payload) } else { nil }
@@ -38,7 +30,7 @@ import Testing
     }
 
     @Test func another_members_hash_is_passed_on() {
-        var harness = running(understanding: 6)
+        var harness = GossipHarness.running(announcing: current)
         let payload: [UInt8] = [
             GossipWireFormat.version, MessageKind.certificateDigest.rawValue, 8, 1, 0, 0, 0, 0, 0, 0, 0,
         ]
@@ -49,7 +41,7 @@ import Testing
     }
 
     @Test func request_reaches_the_member_and_returns_its_response() throws {
-        var harness = running(understanding: 6, 5)
+        var harness = GossipHarness.running(announcing: current, nil)
         let effects = harness.step(.requestCertificates(of: "m1", request: [1, 2, 3]))
         guard
             case .exchange(let id, let address, let request)? = effects.first(where: {
@@ -59,7 +51,7 @@ import Testing
         #expect(address == GossipHarness.address(1))
         #expect(DecodedGossipMessage.all(request).contains(.certificates([1, 2, 3], isResponse: false)))
         // The member responds with the bytes that its node supplies.
-        var other = running(understanding: 6)
+        var other = GossipHarness.running(announcing: current)
         let (response, _) = other.machine.respond(
             now: GossipTime(monotonic: other.now, wallMilliseconds: GossipHarness.wallStart),
             request: request,
@@ -72,8 +64,8 @@ import Testing
         #expect(end.contains(.certificates([1, 2, 3, 4], of: "m1")))
     }
 
-    @Test(arguments: ["m2", "nobody", "own"]) func older_unknown_and_local_members_are_not_queried(name: String) {
-        var harness = running(understanding: 6, 5)
+    @Test(arguments: ["m2", "nobody", "own"]) func unannounced_unknown_and_local_members_are_not_queried(name: String) {
+        var harness = GossipHarness.running(announcing: current, nil)
         let effects = harness.step(.requestCertificates(of: name, request: []))
         #expect(effects.contains(.certificates(nil, of: name)))
         #expect(!effects.contains { if case .exchange = $0 { true } else { false } })

@@ -20,24 +20,24 @@ import Testing
         let part = LoadReportMessage(protocolNumber: number, sequence: 3, wantsRelay: wantsRelay)
         let payload = [UInt8].payload { $0.writeLoadReport(part) }
         #expect(DecodedGossipMessage.all(payload) == [.load(part)])
-        // The flags follow the version, kind and length. The first release reads and sets only the lowest bit.
+        // The flags follow the version, kind and length.
         #expect(payload[3] & 1 == (wantsRelay ? 1 : 0))
         #expect(payload[3] >> 1 == number - 1)
     }
 
     @Test func direct_and_relayed_load_carry_the_protocol_number() {
         var harness = GossipHarness.running(2)
-        harness.deliver(1) { $0.writeLoadReport(load(2)) }
-        #expect(number(of: 1, in: harness) == 2)
+        harness.deliver(1) { $0.writeLoadReport(load(20)) }
+        #expect(number(of: 1, in: harness) == 20)
         #expect(number(of: 2, in: harness) == nil)
-        var reader = PayloadReader(.payload { $0.writeLoadReport(load(3)) })
+        var reader = PayloadReader(.payload { $0.writeLoadReport(load(30)) })
         _ = reader?.nextMessageKind()
         harness.deliver(1) {
             $0.writeRelayedLoadReport(origin: GossipHarness.identity(2), body: reader?.currentMessageBody ?? [])
         }
-        #expect(number(of: 2, in: harness) == 3)
+        #expect(number(of: 2, in: harness) == 30)
         // Repeating the number publishes no new view.
-        #expect(harness.deliver(1) { $0.writeLoadReport(load(2, 2)) }.views.isEmpty)
+        #expect(harness.deliver(1) { $0.writeLoadReport(load(20, 2)) }.views.isEmpty)
     }
 
     @Test func common_protocol_is_the_minimum_of_live_members() {
@@ -59,11 +59,11 @@ import Testing
 
     @Test func restart_resets_the_protocol_number() {
         var harness = GossipHarness.running(1)
-        harness.deliver(1) { $0.writeLoadReport(load(2)) }
+        harness.deliver(1) { $0.writeLoadReport(load(20)) }
         harness.deliver(1, epoch: 9) { $0.writeMember(GossipHarness.record(1, epoch: 9)) }
         #expect(number(of: 1, in: harness) == nil)
-        harness.deliver(1, epoch: 9) { $0.writeLoadReport(load(1)) }
-        #expect(number(of: 1, in: harness) == 1)
+        harness.deliver(1, epoch: 9) { $0.writeLoadReport(load(21)) }
+        #expect(number(of: 1, in: harness) == 21)
     }
 
     @Test func state_transfer_carries_the_protocol_number() {
@@ -71,13 +71,6 @@ import Testing
         let (response, _) = harness.sendRequest(1) { $0.writeStateTransferHeader(.stateRequest, flags: 0) }
         #expect(response?.first == .stateResponse([]))
         #expect(number(of: 1, in: harness) == GossipProtocolVersion.current)
-        // A request of the first release has no second byte.
-        _ = harness.sendRequest(2) { writer in
-            let mark = writer.beginMessage(.stateRequest)
-            writer.writeByte(0)
-            writer.endMessage(startingAt: mark)
-        }
-        #expect(number(of: 2, in: harness) == 1)
         // A TCP probe carries no protocol number.
         _ = harness.sendRequest(1) { $0.writeTCPPing(.anyNode) }
         #expect(number(of: 1, in: harness) == GossipProtocolVersion.current)

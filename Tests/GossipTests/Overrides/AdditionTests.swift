@@ -12,19 +12,8 @@ import Testing
         return BackendOverride(subject: subject, value: value, time: time, originNodeName: origin)
     }
 
-    /// A running node whose peers have announced these protocol numbers.
-    private func running(understanding numbers: UInt8?...) -> GossipHarness {
-        var harness = GossipHarness.running(numbers.count)
-        for (index, number) in numbers.enumerated() {
-            guard let number else { continue }
-            harness.deliver(index + 1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: number, sequence: 1)) }
-        }
-        harness.recorded = []
-        return harness
-    }
-
     @Test func addition_is_applied_saved_broadcast_and_repeated_with_load() throws {
-        var harness = running(understanding: 4, 4)
+        var harness = GossipHarness.running(2)
         let effects = harness.step(.setOverride(subject, value: 5, expiry: nil))
         let created = try #require(effects.views.last?.overrides.first)
         #expect(
@@ -38,7 +27,7 @@ import Testing
     }
 
     @Test func last_writer_wins_and_tombstones_are_retained() {
-        var harness = running(understanding: 4)
+        var harness = GossipHarness.running(1)
         harness.deliver(1) { $0.writeBackendOverride(addition(1, at: -10)) }
         #expect(
             harness.deliver(1) { $0.writeBackendOverride(addition(BackendOverride.removedFromPoolValue, at: -11)) }
@@ -55,7 +44,7 @@ import Testing
     }
 
     @Test func both_kinds_of_overrides_have_one_clock() throws {
-        var harness = running(understanding: 4)
+        var harness = GossipHarness.running(1)
         harness.deliver(1) { $0.writeBackendOverride(addition(BackendOverride.removedFromPoolValue, at: 600_000)) }
         let weight = BackendOverride.Subject(pool: "web", backend: "b", property: .weight)
         let created = harness.step(.setOverride(weight, value: 1, expiry: nil)).views.last?.overrides.last
@@ -63,79 +52,18 @@ import Testing
     }
 
     @Test func addition_expires() {
-        var harness = running()
+        var harness = GossipHarness.running(0)
         harness.step(.setOverride(subject, value: 1, expiry: GossipHarness.wallStart + 5_000))
         #expect(harness.recorded.views.last?.overrides.count == 1)
         harness.advance(.seconds(7))
         #expect(harness.recorded.views.last?.overrides == [])
     }
 
-    @Test func older_release_is_sent_no_additions() throws {
-        // The third member has not announced a protocol number.
-        var harness = running(understanding: 3, 4, nil)
-        harness.step(.setOverride(subject, value: BackendOverride.removedFromPoolValue, expiry: nil))
-        for sequence in 2..<200 as Range<UInt64> {
-            for (index, number) in [(1, 3), (2, 4)] as [(Int, UInt8)] {
-                harness.deliver(index) {
-                    $0.writeLoadReport(LoadReportMessage(protocolNumber: number, sequence: sequence))
-                }
-            }
-            harness.deliver(3) {
-                $0.writeDigest(GossipStateDigest(membersHash: sequence, overridesHash: 0), isResponse: false)
-            }
-            harness.step(.load(LoadReport()))
-            harness.advance(.milliseconds(50))
-        }
-        for index in [1, 3] {
-            let messages = harness.recorded.sent(to: index)
-            #expect(messages.contains { if case .digest = $0 { true } else { false } })
-            #expect(messages.compactMap(\.addition).isEmpty)
-            #expect(
-                !messages.contains {
-                    if case .digest(let digest, _) = $0 { digest.additionsHash != nil } else { false }
-                }
-            )
-            for exchange in harness.recorded.exchanges where exchange.to == GossipHarness.address(index) {
-                #expect(exchange.request.compactMap(\.addition).isEmpty)
-            }
-        }
-        #expect(!harness.recorded.sent(to: 2).compactMap(\.addition).isEmpty)
-        let old = [UInt8].payload { writer in
-            let mark = writer.beginMessage(.stateRequest)
-            writer.writeByte(StateTransferContentFlags.all.rawValue)
-            writer.writeByte(3)
-            writer.endMessage(startingAt: mark)
-        }
-        let response = harness.machine.respond(now: harness.moment, request: old, sender: GossipHarness.identity(1))
-            .response
-        #expect(DecodedGossipMessage.all(try #require(response)).compactMap(\.addition).isEmpty)
-        let today = try #require(
-            harness.sendRequest(2) {
-                $0.writeStateTransferHeader(.stateRequest, flags: StateTransferContentFlags.all.rawValue)
-            }
-            .response
-        )
-        #expect(today.compactMap(\.addition).count == 1)
-    }
-
-    @Test func unsupported_updates_stay_queued_without_wakeups() throws {
-        var harness = running(understanding: 3)
-        // Let the membership updates drain. Peers keep sending, since silence would create more updates.
-        for sequence in 2..<100 as Range<UInt64> {
-            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: 3, sequence: sequence)) }
-            harness.advance(.milliseconds(50))
-        }
-        harness.step(.setOverride(subject, value: BackendOverride.removedFromPoolValue, expiry: nil))
-        #expect(harness.machine.timers.nextUpdateRoundAt == nil && !harness.machine.updateQueue.isEmpty)
-        harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: 4, sequence: 100)) }
-        #expect(harness.machine.timers.nextUpdateRoundAt != nil)
-    }
-
     @Test func unknown_operation_is_ignored() {
         var payload = [UInt8].payload { $0.writeBackendOverride(addition(BackendOverride.removedFromPoolValue, at: 0)) }
         // Version, kind and length come before the flags.
         payload[3] = 9 << 2 | 1
-        var harness = running(understanding: 4)
+        var harness = GossipHarness.running(1)
         let effects = harness.step(
             .packet(payload: payload, sender: GossipHarness.identity(1), source: GossipHarness.address(1))
         )

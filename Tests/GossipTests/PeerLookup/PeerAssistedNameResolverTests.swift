@@ -4,18 +4,9 @@ import Testing
 
 /// DNS lookups through peers.
 @Suite struct PeerAssistedNameResolverTests {
+    private let current = GossipProtocolVersion.current
     private let app = PeerServiceDiscoveryResult.Query(.addresses, of: "app")
     private let web = PeerServiceDiscoveryResult.Query(.services, of: "_http._tcp.web")
-
-    /// A running node whose peers have announced these protocol numbers.
-    private func running(understanding numbers: UInt8...) -> GossipHarness {
-        var harness = GossipHarness.running(numbers.count)
-        for (index, number) in numbers.enumerated() {
-            harness.deliver(index + 1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: number, sequence: 1)) }
-        }
-        harness.recorded = []
-        return harness
-    }
 
     private func list(_ last: UInt8, age: Int64) -> PeerServiceDiscoveryResult {
         PeerServiceDiscoveryResult(age: .seconds(age), addresses: [[10, 0, 0, last]])
@@ -48,7 +39,7 @@ import Testing
     }
 
     @Test func lookups_are_batched_and_the_freshest_result_wins() throws {
-        var harness = running(understanding: 5, 4, 5, 5, 5, 3)
+        var harness = GossipHarness.running(announcing: current, nil, current, current, current, nil)
         harness.step(.resolveName(app))
         harness.step(.resolveName(web))
         harness.step(.resolveName(app))
@@ -93,7 +84,7 @@ import Testing
     }
 
     @Test func a_member_that_does_not_respond_is_not_waited_for() throws {
-        var harness = running(understanding: 5, 5)
+        var harness = GossipHarness.running(announcing: current, current)
         harness.step(.resolveName(app))
         let exchanges = harness.advance(.milliseconds(20)).exchanges
         let index = try #require((1...2).first { GossipHarness.address($0) == exchanges[0].to })
@@ -106,7 +97,7 @@ import Testing
     }
 
     @Test func the_last_member_is_waited_for() {
-        var harness = running(understanding: 5)
+        var harness = GossipHarness.running(announcing: current)
         harness.step(.resolveName(app))
         let exchanges = harness.advance(.milliseconds(20)).exchanges
         harness.step(.resolveName(web))
@@ -121,7 +112,7 @@ import Testing
     }
 
     @Test func lookup_fails_fast_without_capable_members() {
-        var harness = running(understanding: 4)
+        var harness = GossipHarness.running(announcing: nil)
         harness.step(.resolveName(app))
         #expect(harness.advance(.milliseconds(20)).found == [app: nil])
         harness.step(.leave)

@@ -164,6 +164,16 @@ struct GossipHarness {
         return harness
     }
 
+    /// A running machine whose members have announced these protocol versions; nil stands for none yet.
+    static func running(announcing numbers: UInt8?...) -> GossipHarness {
+        var harness = running(numbers.count)
+        for case (let index, let number?) in numbers.enumerated() {
+            harness.deliver(index + 1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: number, sequence: 1)) }
+        }
+        harness.recorded = []
+        return harness
+    }
+
     static func address(_ index: Int) -> PeerAddress { GossipTestNetwork.address(index) }
     static func identity(_ index: Int) -> MemberIdentity { MemberIdentity(name: "m\(index)", epoch: wallStart) }
     static func target(_ index: Int) -> Ping.Target {

@@ -52,7 +52,7 @@ import Testing
     @Test func only_a_mismatching_digest_gets_a_response() {
         var harness = GossipHarness.running(1)
         harness.advance(.milliseconds(450))
-        let digest = harness.machine.digest(forMemberAt: nil)
+        let digest = harness.machine.digest
         #expect(harness.deliver(1) { $0.writeDigest(digest, isResponse: false) }.messages == [])
         let other = GossipStateDigest(membersHash: 1, overridesHash: 1)
         #expect(

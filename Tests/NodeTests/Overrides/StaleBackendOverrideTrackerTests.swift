@@ -39,7 +39,7 @@ import Testing
         #expect(end(gone: 5..<100, named: 0..<60) == 72)
     }
 
-    @Test("a permanent override shows no expiry, in a form that older releases understand")
+    @Test("a permanent override shows no expiry")
     func kept() {
         let time = HybridTime(milliseconds: 1_700_000_000_000)
         var backendOverride = BackendOverride(subject: Self.subject, value: 1, time: time, originNodeName: "a")

@@ -3,13 +3,12 @@ import Testing
 @testable import Node
 
 @Suite struct RevisionMonitorTests {
-    private func problems(_ missing: [Int?], isInRollout: Bool = false, hasStorageError: Bool = false) -> [String?] {
+    private func problems(_ missing: [Int?], isInRollout: Bool = false) -> [String?] {
         var monitor = RevisionMonitor()
         return missing.enumerated().map { step, revision in
             monitor.update(
                 missingRevision: revision,
                 isInRollout: isInRollout,
-                hasStorageError: hasStorageError,
                 now: .seconds(3 * step)
             )
         }
@@ -23,11 +22,5 @@ import Testing
     @Test func brief_delays_and_running_rollouts_are_no_problem() {
         #expect(problems([2, 2, nil, 3, 3, nil]).allSatisfy { $0 == nil })
         #expect(problems([2, 2, 2, 2], isInRollout: true).allSatisfy { $0 == nil })
-    }
-
-    @Test func a_node_that_cannot_store_its_revision_is_listed() {
-        #expect(
-            problems([nil], hasStorageError: true) == ["cannot store revisions; run 'apus rollout list' to see why"]
-        )
     }
 }

@@ -11,12 +11,13 @@ import Testing
         var input = StartupSyncStateMachine.Input(local: id("local"), members: [], seeds: SeedSearch())
         var now = Duration.zero
 
-        static func id(_ name: String, epoch: UInt64 = 100_000) -> MemberIdentity { .init(name: name, epoch: epoch) }
+        static func id(_ name: String) -> MemberIdentity { .init(name: name, epoch: 100_000) }
 
-        mutating func add(_ name: String, version: UInt8? = 12, isReady: Bool = false, epoch: UInt64 = 100_000) throws {
+        mutating func add(_ name: String, version: UInt8? = GossipProtocolVersion.current, isReady: Bool = false) throws
+        {
             self.input.members.append(
                 ClusterView.Member(
-                    identity: Self.id(name, epoch: epoch),
+                    identity: Self.id(name),
                     state: .alive,
                     address: try #require(PeerAddress(bytes: [10, 0, 0, 1], port: 1)),
                     metadata: MemberMetadata(host: name, isReady: isReady),
@@ -93,7 +94,7 @@ import Testing
         try node.add("sibling")
         let sibling = SyncStatus(hasFoundAllSeeds: true, membersHash: node.input.membersHash)
         #expect(node.ask(["sibling": sibling]) == nil)
-        #expect(!node.machine.status(node.input).hasFoundAllSeeds, "a sibling on 0.5.0 would stop waiting")
+        #expect(!node.machine.status(node.input).hasFoundAllSeeds)
         try node.add("running")
         #expect(node.ask(["sibling": sibling, "running": self.synced]) == .synced(Joiner.id("running")))
     }
@@ -145,14 +146,25 @@ import Testing
         #expect(node.ask(["early": SyncStatus()]) == nil && node.isSynced)
     }
 
-    @Test("a member of an older release is a source if it is ready and did not just start")
-    func olderRelease() throws {
+    @Test("a member is awaited until it announces its version, and is then a source")
+    func unannouncedMember() throws {
         var node = Joiner()
-        try node.add("unready", version: 11, epoch: 1)
-        try node.add("joiner", version: 11, isReady: true)
+        node.input.seeds.isOver = true
+        try node.add("running", version: nil, isReady: true)
+        #expect(node.ask(["running": self.synced]) == nil)
+        node.input.members[0].protocolNumber = GossipProtocolVersion.oldest
+        #expect(node.ask(["running": self.synced]) == .synced(Joiner.id("running")))
+    }
+
+    @Test("a node neither founds a cluster nor copies while an outdated member is live")
+    func outdatedMember() throws {
+        var node = Joiner()
+        (node.input.seeds.isOver, node.input.hasOutdatedMembers) = (true, true)
         #expect(node.ask() == nil)
-        try node.add("old", version: 11, isReady: true, epoch: 2)
-        #expect(node.ask() == .synced(Joiner.id("old", epoch: 2)))
+        try node.add("running")
+        #expect(node.ask(["running": self.synced]) == nil)
+        node.input.hasOutdatedMembers = false
+        #expect(node.ask(["running": self.synced]) == .synced(Joiner.id("running")))
     }
 
     @Test("a source that fails gives way to another")

@@ -6,7 +6,7 @@ import Health
 final class CheckedBackend {
     let backendID: BackendGroundTruth.BackendID
     let key: BackendKey
-    var verdict: any SimulatedHealthState
+    var verdict: BackendHealthConsensus
     /// When the health state next needs a timer tick, if ever.
     var nextEvent: Duration?
     /// The node's local checks, while they are running.
@@ -19,7 +19,7 @@ final class CheckedBackend {
     /// The checks that a standalone node on the same host would run, as a baseline.
     var alone: SimulatedChecks
 
-    init(_ backendID: BackendGroundTruth.BackendID, verdict: any SimulatedHealthState, alone: SimulatedChecks) {
+    init(_ backendID: BackendGroundTruth.BackendID, verdict: BackendHealthConsensus, alone: SimulatedChecks) {
         self.backendID = backendID
         nextEvent = verdict.nextEvaluationAt
         key = BackendKey(rawValue: UInt64(backendID.pool * 100 + backendID.backend + 1_000))

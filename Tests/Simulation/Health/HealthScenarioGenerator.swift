@@ -36,7 +36,6 @@ struct HealthScenarioGenerator {
         health.timeout = pick([(.milliseconds(200), 50), (.milliseconds(500), 50)])
         health.unhealthyThreshold = pick([(1, 15), (2, 40), (3, 45)])
         health.healthyThreshold = pick([(1, 75), (2, 25)])
-        if random.nextIntBelow(4) == 0 { health.formerHosts = Set(0..<random.nextIntBelow(scenario.hostCount)) }
         // A machine is cloned with its name.
         if new > 0, random.nextIntBelow(6) == 0 { scenario.duplicateNames = [old: random.nextIntBelow(old)] }
         scenario.health = health

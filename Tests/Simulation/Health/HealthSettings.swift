@@ -10,8 +10,6 @@ struct HealthSettings: Sendable {
     var unhealthyThreshold = 3
     /// The number of consecutive failed requests that triggers a check.
     var maxFailures = 5
-    /// The hosts that run the previous release.
-    var formerHosts: Set<Int> = []
 
     /// Creates a check history in the given state.
     func history(_ state: HealthCheckHistory.State) -> HealthCheckHistory {

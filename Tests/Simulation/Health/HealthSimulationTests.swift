@@ -26,25 +26,11 @@ struct HealthSimulationTests {
         for failure in failures { Issue.record("\(failure)") }
     }
 
-    @Test("a dead backend is removed as fast as under majority voting")
+    @Test("a dead backend is removed as fast as on a standalone node")
     func deaths() async {
-        var times: [[Int64]] = []
-        for isFormer in [false, true] {
-            let (figures, failures) = await SeedRunner.run(SeedRunner.seeds(300)) {
-                Self.death(seed: $0, isFormer: isFormer)
-            }
-            for failure in failures { Issue.record("\(failure)") }
-            times.append(figures.deadBackends)
-        }
-        print(
-            "figure: a dead backend is out after \(times.map(SimulationStatistics.spread)), by this rule and by the majority"
-        )
-        guard !SeedRunner.isSingleSeed else { return }
-        for quantile in [0.5, 0.9, 0.99] {
-            let (now, before) = (times[0], times[1])
-            let allowed = SimulationStatistics.milliseconds(before, quantile: quantile) + 100
-            #expect(SimulationStatistics.milliseconds(now, quantile: quantile) <= allowed)
-        }
+        let (figures, failures) = await SeedRunner.run(SeedRunner.seeds(300)) { Self.death(seed: $0) }
+        for failure in failures { Issue.record("\(failure)") }
+        print("figure: a dead backend is out after \(SimulationStatistics.spread(figures.deadBackends))")
     }
 
     /// All nodes lose many checks, and again and again all backends of a pool but one die for a while.
@@ -78,8 +64,8 @@ struct HealthSimulationTests {
         return scenario
     }
 
-    /// One of two backends dies, on nodes of this release or of the first one.
-    private static func death(seed: UInt64, isFormer: Bool) -> ClusterScenario {
+    /// One of two backends dies.
+    private static func death(seed: UInt64) -> ClusterScenario {
         var random = SeededRandomGenerator(seed: seed)
         var scenario = ClusterScenario(
             name: "a death",
@@ -90,7 +76,6 @@ struct HealthSimulationTests {
         var health = HealthSettings()
         health.unhealthyThreshold = 1 + random.nextIntBelow(3)
         health.interval = .milliseconds([500, 1_000, 2_000][random.nextIntBelow(3)])
-        if isFormer { health.formerHosts = Set(0..<scenario.hostCount) }
         scenario.health = health
         for host in 0..<scenario.hostCount { scenario.steps.append(.start(host)) }
         let dead = BackendGroundTruth.Fault(

@@ -4,7 +4,7 @@ import Health
 
 /// The backends of a simulated cluster, and the invariants on how nodes treat them.
 ///
-/// On each node of this release:
+/// On each node:
 ///
 /// - A pool that a standalone node could serve is served.
 /// - A reachable backend is used within a bounded time.
@@ -87,7 +87,6 @@ final class SimulatedBackends {
     func violation(of health: SimulatedHealth, now: Duration) -> String? {
         let outcomes = health.outcomes
         measure(health, outcomes, now: now)
-        guard health.isCurrentRelease else { return nil }
         let routes = routes[health.host]
         for (index, backendID) in world.backendIDs.enumerated() {
             let outcome = outcomes[index]

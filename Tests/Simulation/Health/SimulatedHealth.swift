@@ -6,8 +6,6 @@ import Health
 /// One node's backend health, using the real health logic as the data plane does.
 final class SimulatedHealth {
     let host: Int
-    /// Whether the node runs this release's rule.
-    let isCurrentRelease: Bool
     /// When the node started or last resumed from a pause.
     private(set) var awakeSince: Duration
     private let settings: HealthSettings
@@ -31,15 +29,11 @@ final class SimulatedHealth {
         awakeSince = now
         passedAt = now
         turns = settings.pools.map { _ in 0 }
-        let isCurrentRelease = !settings.formerHosts.contains(host)
-        self.isCurrentRelease = isCurrentRelease
         let timing = settings.timing
         backends = BackendGroundTruth(pools: settings.pools).backendIDs.map { backendID in
             CheckedBackend(
                 backendID,
-                verdict: isCurrentRelease
-                    ? BackendHealthConsensus(nodeName: own, timing: timing, now: now)
-                    : LegacyHealthState(own: own, timing: timing, now: now),
+                verdict: BackendHealthConsensus(nodeName: own, timing: timing, now: now),
                 alone: SimulatedChecks(settings, state: .unchecked, now: now, using: &random)
             )
         }
@@ -84,7 +78,7 @@ final class SimulatedHealth {
     private func assign(now: Duration, using random: inout SeededRandomGenerator) {
         let assignment = HealthCheckerAssignment(members: members)
         for backend in backends {
-            let count = type(of: backend.verdict).candidateCount
+            let count = HealthCheckerAssignment.candidatesPerBackend
             let candidates = assignment.checkerNames(forBackend: backend.key.rawValue, count: count)
             backend.noteServed(now)
             handle(
@@ -167,7 +161,7 @@ final class SimulatedHealth {
     private func review(_ now: Duration, _ random: inout SeededRandomGenerator) {
         reviewAt = now + .milliseconds(250)
         var members = FaultyMemberDetector()
-        for backend in backends { backend.verdict.report(&members) }
+        for backend in backends { members.countReports(backend.verdict) }
         guard members.faultyMembers != faulty else { return }
         faulty = members.faultyMembers
         assign(now: now, using: &random)

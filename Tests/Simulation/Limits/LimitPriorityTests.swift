@@ -54,11 +54,10 @@ import Testing
         #expect(outcome.served == 1 && outcome.wait < 0.1, "\(outcome)")
     }
 
-    @Test(.long, arguments: ["older member", "regions", "one-way loss"], [QueuePriority.high, .normal])
+    @Test(.long, arguments: ["regions", "one-way loss"], [QueuePriority.high, .normal])
     func each_node_keeps_its_priorities_without_a_shared_order(obstacle: String, urgent: QueuePriority) {
         var scenario = Self.overload
         (scenario.priorities, scenario.limit) = ((urgent, .low), 9)
-        scenario.sharesPriorities = obstacle != "older member"
         scenario.farRoundTrip = obstacle == "regions" ? 0.06 : nil
         scenario.hasBrokenLink = obstacle == "one-way loss"
         let outcome = Outcome(scenario)

@@ -58,8 +58,6 @@ struct LimitScenario {
     var priorities: (urgent: QueuePriority, other: QueuePriority) = (.normal, .normal)
     /// Whether the last node gets all urgent requests and no others.
     var isUrgentTrafficApart = false
-    /// False while a member runs a release without priorities.
-    var sharesPriorities = true
     /// Whether each node has its own names for the backends.
     var hasDifferentNames = false
     /// Whether the nodes form no cluster.
@@ -78,7 +76,6 @@ struct LimitScenario {
         (scenario.faultyNode, scenario.faultDuration) = (one(of: 0, 1), one(of: 0.3, 1.5, 4))
         scenario.urgentShare = one(of: 0, 0.3)
         scenario.priorities = (one(of: .high, .normal), one(of: .normal, .low))
-        scenario.sharesPriorities = one(of: true, true, false)
         return scenario
     }
 }

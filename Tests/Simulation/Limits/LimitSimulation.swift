@@ -188,7 +188,6 @@ final class LimitSimulation {
         node.machine.setMembers(
             node.members,
             local: node.identity,
-            hasMemberOnOlderRelease: false,
             now: node.clock(now)
         )
     }

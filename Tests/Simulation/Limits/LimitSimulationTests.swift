@@ -48,7 +48,7 @@ import Testing
             let isSettled = simulation.nodes.allSatisfy { $0.queue.isEmpty && $0.machine.approximateLimitReason == nil }
             #expect(isSettled, comment)
             let hasTwoPriorities = scenario.urgentShare > 0 && scenario.priorities.urgent != scenario.priorities.other
-            if scenario.fault == nil, scenario.sharesPriorities || !hasTwoPriorities {
+            if scenario.fault == nil {
                 let firstAttempts = exact.filter { !$0.request.isRetry }
                 let groups = Dictionary(grouping: firstAttempts) { hasTwoPriorities && $0.request.isUrgent }
                 let (urgent, other) = (groups[true] ?? [], groups[false] ?? [])

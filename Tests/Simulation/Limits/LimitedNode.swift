@@ -33,7 +33,6 @@ final class LimitedNode {
     init(index: Int, epoch: UInt64, scenario: LimitScenario) {
         (self.index, identity) = (index, MemberIdentity(name: "\(index)", epoch: epoch))
         self.scenario = scenario
-        machine.context.sharesPriorities = scenario.sharesPriorities
         shares = Array(repeating: ClusterConnectionLimitShare(), count: scenario.backends)
         limits = (0..<scenario.backends).map {
             machine.setLimit(
@@ -122,7 +121,7 @@ final class LimitedNode {
         let parts = queue.isEmpty ? [] : [queue[..<split], queue[split...]]
         for (backend, limit) in limits.enumerated() {
             let heads = parts.compactMap { $0.first { backend > 0 || !$0.isRetry } }
-            let first = heads.map { Int(rank($0) / 1_000) }.min(by: machine.context.precedes)
+            let first = heads.map { Int(rank($0) / 1_000) }.min()
             limit.queuedRequests = first.map { (queue.count, $0) }
             machine.reportUsageToCoordinator(of: limit)
         }

@@ -115,9 +115,7 @@ extension DataPlaneClusterBridge {
 
     /// Applies what one of this node's event loops has observed.
     package func record(_ observations: LoopObservations) {
-        // An older coordinator would compare newest-first ranks from different clocks, and starve some members.
-        for (name, count) in observations.queueLosses
-        where self.transport.minProtocolVersion >= GossipProtocolVersion.firstWithAdaptiveQueues {
+        for (name, count) in observations.queueLosses {
             let key: PoolKey = GossipKeyHasher.poolKey(name)
             guard let pool = self.poolIndexByGossipID[key].map({ self.supervisors[$0] }),
                 pool.queueOverload.addLost(count, now: pool.now())

@@ -57,7 +57,7 @@ final class InFlightCountBroadcaster: @unchecked Sendable {
     private func shouldBroadcastCounts(for supervisor: PoolSupervisor, roundTripTime roundTrip: Microseconds) -> Bool {
         let backends: Range<Int> = supervisor.backends.indices
         guard supervisor.policy.usesPeerCounts, 2...Self.maxBackendsForBroadcast ~= backends.count,
-            1...Self.maxPeersForBroadcast ~= self.transport.peers.count, !self.transport.hasMemberOnOlderRelease,
+            1...Self.maxPeersForBroadcast ~= self.transport.peers.count,
             let estimator = supervisor.loadCoordinator?.loadEstimator
         else { return false }
         let duration = Microseconds(estimator.meanRequestSeconds * 1e6)

@@ -107,14 +107,9 @@ final class LimitEnforcer: @unchecked Sendable {
     }
 
     func apply(_ view: ClusterView) {
-        self.stateMachine.context.isolatesSlowMembers =
-            self.transport.minProtocolVersion >= GossipProtocolVersion.firstWithSlowMembers
-        self.stateMachine.context.sharesPriorities =
-            self.transport.minProtocolVersion >= GossipProtocolVersion.firstWithQueuePriorities
         self.stateMachine.setMembers(
             view.liveMembers.map(\.identity),
             local: view.localIdentity,
-            hasMemberOnOlderRelease: self.transport.hasMemberOnOlderRelease,
             now: self.transport.now
         )
         self.scheduleStateMachineRun(at: 0)
@@ -182,14 +177,11 @@ final class LimitEnforcer: @unchecked Sendable {
                 self?.advanceStateMachine()
             }
         }
-        let context: LimitContext = self.stateMachine.context
-        var ranks: [UInt64: Microseconds] = shared.queuedDemand.firstRankByBackend(by: context.precedes)
+        var ranks: [UInt64: Microseconds] = shared.queuedDemand.firstRankByBackend()
         // Ignore queued requests whose backends are all full. They cannot use a free slot of the pool's
         // `max_connections`, and would block newer requests that can.
         let fullBackends = Set(pool.limits.lazy.filter { $0.isFull }.map { $0.limitKey })
-        ranks[key.rawValue] = ranks.lazy.filter { !fullBackends.contains($0.key) }.map(\.value).min(
-            by: context.precedes
-        )
+        ranks[key.rawValue] = ranks.lazy.filter { !fullBackends.contains($0.key) }.map(\.value).min()
         // A request that waits for its sticky session's backend claims no slot of another.
         var sessions: [UInt64: Int] = shared.queuedDemand.sessions.counts
         let others: Int = shared.queuedRequestCount - sessions.values.reduce(0, +)

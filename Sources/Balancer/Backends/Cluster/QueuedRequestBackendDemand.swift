@@ -84,7 +84,7 @@ package final class QueuedRequestBackendDemand: Sendable {
 
     /// Returns the rank of the first queued request that could use each backend, keyed by ``BackendKey`` raw
     /// value.
-    func firstRankByBackend(by precedes: (Microseconds, Microseconds) -> Bool) -> [UInt64: Microseconds] {
+    func firstRankByBackend() -> [UInt64: Microseconds] {
         var ranks: [UInt64: Microseconds] = [:]
         for queue in self.sessions.firstQueues { ranks[queue.backend.gossipID.rawValue] = Int(queue.rank / 1_000) }
         for demand in self.demandByEventLoop.withLock({ Array($0.values) }) {
@@ -96,8 +96,7 @@ package final class QueuedRequestBackendDemand: Sendable {
                     + (waiter.stickyBackendIndex.map { [$0] } ?? [])
                 {
                     let key: UInt64 = demand.backendList.gossipIDs[index].rawValue
-                    if let first = ranks[key], precedes(first, rank) { continue }
-                    ranks[key] = rank
+                    ranks[key] = min(rank, ranks[key] ?? rank)
                 }
             }
         }

@@ -41,7 +41,6 @@ extension PoolSupervisor {
     private func alwaysChecks(backend index: Int) -> Bool {
         // A node that loses its route to a backend would otherwise notice only when new connections fail.
         self.policy.checksOnEveryNode || self.backends[index].hasConnectionFailures
-            || self.hasMemberWithoutSelfDrains && self.sharedPool.configuration.healthCheck?.hasDrainStatuses == true
     }
 
     /// Applies an event to a backend's health state.

@@ -27,9 +27,7 @@ extension PoolSupervisor {
         // on.
         let able = members.filter { !$0.metadata.isDraining }
         let checking = (able.isEmpty ? members : able).map(\.identity.name)
-        let hasOlder: Bool = members.contains { $0.protocolNumber ?? .max < GossipProtocolVersion.firstWithSelfDrains }
-        guard checking != self.healthCheckingMembers || hasOlder != self.hasMemberWithoutSelfDrains else { return }
-        self.hasMemberWithoutSelfDrains = hasOlder
+        guard checking != self.healthCheckingMembers else { return }
         self.healthCheckingMembers = checking
         self.updateConnectionLimitShare()
         self.assignHealthChecks()

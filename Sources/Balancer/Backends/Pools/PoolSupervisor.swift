@@ -61,8 +61,6 @@ package final class PoolSupervisor: @unchecked Sendable {
 
     /// The live members that run health checks, including this node unless it is draining.
     package var healthCheckingMembers: [String]
-    /// Whether a live member runs a release that cannot report backends that drain themselves.
-    var hasMemberWithoutSelfDrains: Bool = false
     /// Called when this node's own verdict on a backend changes.
     var onHealthReportChanged: () -> Void = {}
     /// Members whose health reports are ignored.

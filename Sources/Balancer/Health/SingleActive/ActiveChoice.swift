@@ -18,7 +18,7 @@ package struct ActiveChoice: BinaryPackable, Comparable, Sendable {
     package private(set) var reason: Reason = .initial
     /// The name of the member that made the choice.
     package private(set) var decider: String = ""
-    /// The backend's address, which release 0.2.0 drops and comparisons therefore ignore.
+    /// The backend's address, which comparisons ignore; nil in a stored choice that has only a name.
     package internal(set) var server: String?
 
     var target: ActiveTarget { ActiveTarget(name: backend, server: server) }
@@ -78,7 +78,7 @@ package struct ActiveChoice: BinaryPackable, Comparable, Sendable {
 /// A backend as members refer to it; a reload may change either its name or its address.
 package struct ActiveTarget: Hashable, Sendable {
     package var name: String = ""
-    /// The address, or nil if it comes from release 0.2.0.
+    /// The address, or nil if it comes from a stored choice that has only a name.
     package var server: String?
 
     package init(name: String, server: String?) { (self.name, self.server) = (name, server) }

@@ -35,9 +35,6 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
         var isClear: Bool = false
         /// The backends in order of preference.
         var votes: [Vote] = []
-
-        // Release 0.2.0 sends none of the following fields.
-
         /// See ``ActiveStateMachine/Input/signature``.
         var signature: UInt64 = 0
         /// The names that the pool had before reloads renamed it.

@@ -19,8 +19,7 @@ struct ActiveRule {
         if isLost(current) {
             return ifChecked(candidates.min { reach($0) > reach($1) }).map { ($0, lossReason(current)) }
         }
-        // Members of release 0.2.0 do not report the setting.
-        guard weight(where: \.failsBack) * 2 >= weight(where: { $0.side != nil }) else { return nil }
+        guard weight(where: \.failsBack) * 2 >= total else { return nil }
         // A working backend is left only for one that every member can reach.
         return candidates.first { rank($0) < rank(current) && weight(.up, $0) == total }.map { ($0, .failback) }
     }

@@ -88,7 +88,7 @@ struct LocalGossipAddresses: Sendable {
         self.selectionReason = selectionReason
     }
 
-    /// All gossip addresses to advertise, the primary first; members on older releases use only the primary.
+    /// All gossip addresses to advertise, the primary first.
     var allAdvertisedAddresses: [PeerAddress] {
         [self.advertisedAddress] + [self.secondaryAdvertisedAddress].compactMap { $0 }
     }

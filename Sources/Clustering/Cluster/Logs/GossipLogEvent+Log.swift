@@ -21,6 +21,8 @@ extension GossipLogEvent {
             )
         case .memberLeft(let member):
             logger.notice("member has left", metadata: member.logMetadata)
+        case .outdated(let member):
+            logger.error("\(member)", metadata: ["member": "\(member.name)"])
         case .refuted(let accuser):
             logger.warning(
                 "this node was wrongly suspected of failure: the node or the network is slow",

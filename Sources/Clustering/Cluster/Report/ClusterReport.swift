@@ -31,14 +31,16 @@ package struct ClusterReport: Sendable {
         package var isLocal: Bool
     }
 
-    /// A problem with a seed that has not joined, or with a member whose traffic is partly blocked.
+    /// A problem with a seed that has not joined, or with a member that is outdated or partly blocked.
     package struct Problem: Sendable, Equatable {
         /// The ``kind`` value for a seed whose host name does not resolve.
         static let unresolvedNameKind = "unknown_name"
+        /// The ``kind`` value for an ``OutdatedMember``.
+        static let outdatedKind: String = "old_protocol"
         /// All kinds of seed problem.
         package static let seedProblemKinds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unresolvedNameKind]
         /// All kinds of member connectivity problem.
-        package static let memberProblemKinds = MemberConnectivityProblem.allCases.map(\.rawValue)
+        package static let memberProblemKinds = MemberConnectivityProblem.allCases.map(\.rawValue) + [Self.outdatedKind]
 
         /// The seed as configured (`HOST:PORT`), or the member's name.
         package var name: String

@@ -38,13 +38,16 @@ enum MemberConnectivityProblem: String, CaseIterable {
         }
     }
 
-    /// The connectivity problems of all live members in a view.
+    /// The problems of all live members in a view, including the outdated ones.
     static func problems(in view: ClusterView) -> [ClusterReport.Problem] {
         let local = view.members.first { $0.identity == view.localIdentity }
         let others = view.liveMembers.filter { $0.identity != view.localIdentity }
         // If UDP fails for every member, this host's firewall is dropping their replies.
         let isLocalPort = others.count > 1 && others.allSatisfy(\.isTCPOnly)
-        return others.compactMap { member in
+        let outdated: [ClusterReport.Problem] = view.outdatedMembers.map {
+            .init(name: $0.name, kind: ClusterReport.Problem.outdatedKind, message: $0.problem)
+        }
+        let blocked: [ClusterReport.Problem] = others.compactMap { member in
             guard let problem = Self(of: member) else { return nil }
             var text = problem.message(forMemberAt: member.address)
             if isLocalPort, let local {
@@ -53,5 +56,6 @@ enum MemberConnectivityProblem: String, CaseIterable {
             }
             return .init(name: member.identity.name, kind: problem.rawValue, message: text)
         }
+        return outdated + blocked
     }
 }

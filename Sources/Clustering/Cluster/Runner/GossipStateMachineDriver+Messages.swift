@@ -18,6 +18,7 @@ extension GossipStateMachineDriver: GossipTransportDelegate {
     func receivedPacket(_ payload: [UInt8], from sender: MemberIdentity, at source: PeerAddress) {
         self.memberLoads.markSeen(sender)
         if let message = DataPlanePeerMessage(payload: payload) {
+            guard self.machine?.isOutdated(sender) != true else { return }
             if case .countUpdate(_, let counts) = message { self.machine?.trackCounts(counts, from: sender) }
             return self.hooks.onDataPlaneMessage(sender, message)
         }
@@ -101,6 +102,7 @@ extension GossipStateMachineDriver: GossipTransportDelegate {
     func respond(to payload: [UInt8], from sender: MemberIdentity, seal: ([UInt8]) -> [UInt8]?) -> [UInt8]? {
         self.memberLoads.markSeen(sender)
         if let query = PeerQuery.decodeRequest(from: payload) {
+            guard self.machine?.isOutdated(sender) != true else { return nil }
             let response: [UInt8]? = self.replyCache.respond(to: PeerQuery.decodeID(from: payload), from: sender) {
                 self.hooks.onPeerQuery(query).flatMap { PeerQuery.encode(response: $0, settings: self.settings.gossip) }
             }

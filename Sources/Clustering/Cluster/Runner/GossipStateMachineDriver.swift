@@ -105,6 +105,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
             in: settings.stateDirectory,
             nodeName: settings.nodeName,
             adoptedFiles: settings.adoptedFiles,
+            problems: settings.stateFileProblems,
             eventLoop: eventLoop
         )
         let local = MemberIdentity(name: settings.nodeName, epoch: settings.epoch)

@@ -8,8 +8,6 @@ package struct PeerQueryReply: Sendable, Equatable {
         case responded([UInt8])
         /// The member did not respond in time.
         case noResponse
-        /// The member's release does not support peer queries.
-        case unsupported
     }
 
     package var memberName: String
@@ -93,8 +91,7 @@ final class PeerQueryClient: @unchecked Sendable {
     }
 
     private func enqueue(_ query: Query, topic: String?, deadline: NIODeadline) {
-        guard let number = query.member.protocolNumber, !self.isStopped else { return self.fail([query]) }
-        guard number >= GossipProtocolVersion.firstWithPeerQueries else { return query.outcome.succeed(.unsupported) }
+        guard query.member.acceptsQueries, !self.isStopped else { return self.fail([query]) }
         self.scheduler.enqueue(query, to: query.member.identity.name, topic: topic, deadline: deadline)
     }
 
@@ -115,9 +112,7 @@ final class PeerQueryClient: @unchecked Sendable {
     private func start(_ query: Query) {
         let (member, startTime): (ClusterView.Member, NIODeadline) = (query.member, self.eventLoop.now)
         let id: PeerQuery.ID = self.takeID(for: member.identity.name)
-        let reusesConnections: Bool =
-            member.protocolNumber ?? 0 >= GossipProtocolVersion.firstWithConnectionReuse
-            && 1...Self.maxResentBytes ~= query.payload.count
+        let reusesConnections: Bool = 1...Self.maxResentBytes ~= query.payload.count
         let exchange: PeerQueryExchange = PeerQueryExchange(
             reusesConnections ? PeerQuery.adding(id, to: query.payload) : query.payload,
             to: member.address,

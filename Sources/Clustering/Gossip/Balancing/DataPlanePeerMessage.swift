@@ -6,8 +6,6 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
         package var successes: UInt32
         package var failures: UInt32
         /// The number of response times, and the mean and variance of their logarithms in thousandths.
-        ///
-        /// All are 0 from members below protocol 9.
         package var (timeCount, timeMean, timeVariance): (UInt32, UInt32, UInt32) = (0, 0, 0)
 
         package init(key: BackendKey, successes: UInt32, failures: UInt32) {

@@ -3,7 +3,7 @@ package protocol ConnectionLimitWireRecord: Sendable, Equatable {
     static var fieldCount: Int { get }
     var wireFieldValues: [Int] { get }
     init(fields: [Int])
-    /// A hash of the server that the limit protects, or 0; sent after all records, where older releases ignore it.
+    /// A hash of the server that the limit protects, or 0; sent after all records.
     var serverKey: Int { get set }
     /// An encoded queue priority, where 0 is `normal`; sent after the server keys.
     var priority: Int { get set }
@@ -69,7 +69,7 @@ package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
     package var requestArrivalCutoffMicroseconds: Int = 0
     /// Whether the member must use its approximate share instead of grants, because of a slow link.
     package var isLimitApproximate: Bool = false
-    /// Whether only other members must, in which case the limit is not exact either; needs protocol 9.
+    /// Whether only other members must, in which case the limit is not exact either.
     package var hasSlowMembers: Bool = false
     package var serverKey: Int = 0
     /// The priority to which the cutoff applies; higher ones may always use the slots, and lower ones never.

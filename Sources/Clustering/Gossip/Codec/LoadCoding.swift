@@ -10,7 +10,7 @@ struct LoadReportMessage: Sendable, Equatable {
     var report = LoadReport()
     /// The health reports that changed or are due to be repeated.
     var healthReports: [HealthReport] = []
-    /// A wrapping number that advances once the sender has repeated all its nonzero counts; nil before protocol 10.
+    /// A wrapping number that advances once the sender has repeated all its nonzero counts.
     var round: UInt8?
 }
 
@@ -46,8 +46,6 @@ extension PayloadWriter {
     }
 
     /// Appends per-client connection counts.
-    ///
-    /// Older releases stop reading before this field.
     private mutating func writeClientConnectionCounts(_ counts: [LoadReport.ClientCount]) {
         writeVarint(UInt64(counts.count))
         for count in counts {
@@ -92,8 +90,6 @@ extension PayloadWriter {
     }
 
     /// Appends the index and drain age of each report whose backend drains itself, or nothing if there is none.
-    ///
-    /// Releases before protocol 11 stop reading before this field.
     private mutating func writeDrainAges(_ healthReports: [HealthReport]) {
         let count: Int = healthReports.count { $0.drainingForMilliseconds != nil }
         guard count > 0 else { return }
@@ -120,8 +116,7 @@ extension PayloadWriter {
 
     /// Appends the backend uptime of each health report.
     ///
-    /// The uptimes are omitted if all are unknown and they are the message's last field (`isLastField`). Older releases stop
-    /// reading before this field.
+    /// The uptimes are omitted if all are unknown and they are the message's last field (`isLastField`).
     private mutating func writeBackendUptimes(_ healthReports: [HealthReport], isLastField: Bool) {
         guard !isLastField || healthReports.contains(where: { $0.upForMilliseconds != nil }) else { return }
         for healthReport in healthReports { writeVarint(healthReport.backendUptimeWireValue) }

@@ -6,11 +6,11 @@ struct MemberRecord: Sendable, Equatable {
     /// Only the member itself increments it, with each update to its record.
     var incarnation: UInt64
     var state: MemberState
-    /// The member's primary gossip address, the only one that older releases know.
+    /// The member's primary gossip address.
     var address: PeerAddress
     /// Additional addresses, such as one of the other IP version.
     ///
-    /// Nil if an older release forwarded the record without them.
+    /// Nil if the sender omits them, which it may do for a suspect or dead member whose latest record it has missed.
     var alternateAddresses: [PeerAddress]? = []
     var metadata: MemberMetadata
     /// The name hash of the member that reported this one as suspect or dead, or 0 in any other state.
@@ -89,7 +89,6 @@ extension PayloadReader {
             isReady: flags & 1 != 0,
             isDraining: flags & 2 != 0
         )
-        // Member records sent by earlier releases have no fields after this point.
         let hasMoreFields = remainingByteCount > 0
         let alternateAddresses = hasMoreFields ? readAddresses() : nil
         guard !hasMoreFields || alternateAddresses != nil else { return nil }

@@ -1,18 +1,13 @@
 extension BackendOverride.Kind {
     /// The gossip message type for this category of backend override: weight and drain changes, or additions and removals.
     fileprivate var messageKind: MessageKind { self == .override ? .override : .addition }
-
-    /// The minimum ``GossipProtocolVersion`` number that a member needs to receive overrides of this kind.
-    var minProtocolVersion: UInt8 {
-        self == .override ? GossipProtocolVersion.first : GossipProtocolVersion.firstWithBackendAdditions
-    }
 }
 
 extension PayloadWriter {
     /// Appends a backend override and returns whether it fit.
     ///
     /// If `wallMilliseconds`, the local wall clock, is given, the remaining TTL is sent along with the expiry time, because
-    /// receivers' clocks may differ. Members running the first Apus release ignore the TTL.
+    /// receivers' clocks may differ.
     @discardableResult
     mutating func writeBackendOverride(_ backendOverride: BackendOverride, wallMilliseconds: UInt64? = nil) -> Bool {
         let mark = beginMessage(backendOverride.kind.messageKind)

@@ -1,6 +1,4 @@
 /// An application-level request between members over TCP, whose body is opaque to gossip.
-///
-/// It is not sent to members whose ``GossipProtocolVersion`` number is too low to support peer queries.
 package enum PeerQuery {
     /// Identifies a query that may be sent twice, and asks the receiver to keep the connection open.
     package struct ID: Sendable, Equatable {

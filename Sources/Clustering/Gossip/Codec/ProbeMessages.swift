@@ -33,7 +33,7 @@ struct GossipStateDigest: Sendable, Equatable {
     var overridesHash: UInt64
     /// The hash of the overrides that add or remove backends.
     ///
-    /// Nil unless both members support such overrides.
+    /// A member may omit it until it knows this node's protocol version.
     var additionsHash: UInt64?
 }
 

@@ -35,9 +35,7 @@ struct ClusterWideConnectivitySurvey: Sendable {
 
     /// Starts a survey of `members` with the given ID.
     init(_ survey: UInt64, of members: [ConnectivityCheckTarget], now: Duration) {
-        self.members = members.map {
-            Member(peer: $0, status: $0.supportsConnectivitySurveys ? nil : .unsupported, nextPollAt: now)
-        }
+        self.members = members.map { Member(peer: $0, nextPollAt: now) }
         request = ConnectivityRequest(surveyID: survey, memberNameHashes: members.map(\.nameHash))
         deadline = now + Self.timeout
         nextStepAt = now

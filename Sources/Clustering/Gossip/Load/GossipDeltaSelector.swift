@@ -34,11 +34,13 @@ struct GossipDeltaSelector: Sendable {
     private var tick: UInt64 = 0
     private var now: Duration = .zero
 
+    /// How long a count that fell to 0 is repeated, which repairs a short loss sooner than expiry does.
+    static let zeroRepeatTime: Duration = .seconds(8)
     /// The number of entries up to which zeros are always repeated, since that costs little.
     private static let maxDenseCount: Int = 32
 
     /// Starts a gossip interval, and moves the rotation past the entries that the last one sent.
-    mutating func beginTick(_ number: UInt64, now: Duration, omitsZeros: Bool, repeatsZerosFor repeatTime: Duration) {
+    mutating func beginTick(_ number: UInt64, now: Duration, omitsZeros: Bool) {
         for _ in entries.indices {
             resendCursor %= entries.count
             guard entries[resendCursor].sentInTick == tick || isOmitted(resendCursor) else { break }
@@ -49,7 +51,7 @@ struct GossipDeltaSelector: Sendable {
         for index in entries.indices {
             var entry: Entry = entries[index]
             entry.lastUsedAt =
-                entry.isNonzeroOnPeers ? now : entry.lastUsedAt.flatMap { now - $0 > repeatTime ? nil : $0 }
+                entry.isNonzeroOnPeers ? now : entry.lastUsedAt.flatMap { now - $0 > Self.zeroRepeatTime ? nil : $0 }
             if !entry.isRemoved || entry.lastUsedAt != nil {
                 entries[kept] = entry
                 kept += 1

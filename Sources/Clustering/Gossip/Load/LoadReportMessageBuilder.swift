@@ -14,10 +14,6 @@ struct LoadReportMessageBuilder: Sendable {
     /// The number of rate limit buckets whose unsent usage is carried over to the next tick.
     private static let maxUnsentBuckets: Int = 4_096
 
-    /// How long a count that fell to 0 is repeated, which repairs a short loss sooner than expiry does.
-    static let zeroRepeatTime: Duration = .seconds(8)
-    /// How long a client's count of 0 is repeated for older members, which would otherwise keep the last count forever.
-    private static let clientZeroRepeatTimeWithoutExpiry: Duration = .seconds(30)
     /// The shortest refresh round, which is just under the longest gossip interval.
     private static let minRoundTime: Duration = .milliseconds(900)
 
@@ -36,8 +32,8 @@ struct LoadReportMessageBuilder: Sendable {
     private var healthReportsUpdatedAt = Duration.zero
     /// A selector for each kind except rate limit usage, which is sent only once.
     private var selectors: [GossipDeltaSelector] = Kind.allCases.dropLast().map { _ in GossipDeltaSelector() }
-    /// The bytes that earlier ticks left unused, for at most one second of bursts.
-    private var unusedBudget: Int = 0
+    /// The bytes that earlier ticks left unused, for at most one second of bursts; full for the first tick.
+    private var unusedBudget: Int = GossipStateMachine.loadBytesPerSecond
     private var unsentUsage: [LoadReport.RateLimitBucketUsage] = []
 
     var needsRelay: Bool { report.needsRelay }
@@ -88,35 +84,31 @@ struct LoadReportMessageBuilder: Sendable {
     ///   - refreshPeriod: The period within which every value is sent. Zero sends everything now.
     ///   - maxMessageBytes: The maximum message size in bytes.
     ///   - wantsRelay: Whether receivers should forward the messages.
-    ///   - bytesPerSecond: The budget for entries, or nil for none.
-    ///   - peersExpireCounts: Whether all members expire counts, so that idle backends need not be listed.
+    ///   - bytesPerSecond: The budget for entries.
     /// - Returns: One message per packet. There is always at least one, with the node's totals.
     mutating func nextMessages(
         now: Duration,
         refreshPeriod: Duration,
         maxMessageBytes: Int,
         wantsRelay: Bool,
-        bytesPerSecond: Int? = nil,
-        peersExpireCounts: Bool = false
-    )
-        -> [LoadReportMessage]
-    {
+        bytesPerSecond: Int
+    ) -> [LoadReportMessage] {
         let elapsed = lastTickAt.map { now - $0 } ?? refreshPeriod
         // Resend 15 % more entries than the elapsed time requires, so that all are resent within the refresh period
         // even if timers fire late.
         let share = refreshPeriod > .zero ? min(1, elapsed / refreshPeriod * 1.15) : 1
         addUsage(report.rateLimitUsage)
         report.rateLimitUsage = []
-        beginTick(now: now, peersExpireCounts: peersExpireCounts)
+        beginTick(now: now)
         let clientShare: Double =
             Double(Self.maxUnchangedClientCountsPerTick) / Double(max(1, selectors[Kind.clientCounts.rawValue].count))
         var due: [ArraySlice<Int>] =
             zip(Kind.allCases, selectors).map { kind, selector in
                 selector.indicesToSend(resendFraction: kind == .clientCounts ? min(share, clientShare) : share)[...]
             } + [ArraySlice(unsentUsage.indices)]
-        var budget: Int =
-            bytesPerSecond.map { min($0, unusedBudget + Int(Double($0) * min(1, elapsed / .seconds(1)))) } ?? .max
-        defer { unusedBudget = min(budget, bytesPerSecond ?? 0) }
+        let earned: Int = Int(Double(bytesPerSecond) * min(1, elapsed / .seconds(1)))
+        var budget: Int = min(bytesPerSecond, unusedBudget + earned)
+        defer { unusedBudget = budget }
         var parts: [LoadReportMessage] = []
         var turn: Int = Int(sequence % UInt64(due.count))
         var hasMore: Bool { budget > 0 && due.contains { !$0.isEmpty } }
@@ -138,7 +130,7 @@ struct LoadReportMessageBuilder: Sendable {
         return parts
     }
 
-    private mutating func beginTick(now: Duration, peersExpireCounts: Bool) {
+    private mutating func beginTick(now: Duration) {
         sequence &+= 1
         lastTickAt = now
         if now - round.startedAt >= Self.minRoundTime,
@@ -151,9 +143,7 @@ struct LoadReportMessageBuilder: Sendable {
             selectors[kind.rawValue].beginTick(
                 sequence,
                 now: now,
-                omitsZeros: peersExpireCounts && (kind == .poolRates || kind == .backendCounts),
-                repeatsZerosFor: kind == .clientCounts && !peersExpireCounts
-                    ? Self.clientZeroRepeatTimeWithoutExpiry : Self.zeroRepeatTime
+                omitsZeros: kind == .poolRates || kind == .backendCounts
             )
         }
     }

@@ -1,7 +1,7 @@
 /// Expires the nonzero counts that one peer no longer refreshes, because the zeros that ended them were lost.
 ///
 /// Age is measured in the peer's refresh rounds that this node has seen. So nothing expires during an outage, however
-/// slowly the peer refreshes, or if its release announces no rounds.
+/// slowly the peer refreshes.
 struct PeerCountExpiry: Sendable {
     /// The number of whole rounds that may lack a count, which allows for packet loss.
     private static let maxMissedRounds: Int = 5

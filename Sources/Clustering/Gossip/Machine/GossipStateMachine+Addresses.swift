@@ -17,18 +17,6 @@ extension GossipStateMachine {
         announceSelf(bypassesRateLimit: true)
     }
 
-    /// Fills in a member's alternate addresses if they are missing because a node on an older release forwarded its record.
-    mutating func restoreAlternateAddresses(ofMemberAt slot: Int, from record: MemberRecord) {
-        let entry = memberTable.entries[slot]
-        guard record.incarnation == entry.incarnation, record.alternateAddresses != nil,
-            !entry.areAlternateAddressesCurrent
-        else {
-            return
-        }
-        memberTable.entries[slot].updateAddresses(from: record, versions: memberTable.ipVersions)
-        isClusterViewStale = true
-    }
-
     /// Handles a send that the kernel rejected, which suggests a local problem.
     ///
     /// Switches to another of the member's addresses, if one is usable.

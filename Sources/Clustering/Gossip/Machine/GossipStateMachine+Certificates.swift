@@ -1,23 +1,16 @@
 /// Certificate sharing, for which gossip only carries opaque bytes.
 ///
-/// A member with new certificates broadcasts their hash, and members with a different hash fetch them over TCP. Older
-/// releases are not sent these messages.
+/// A member with new certificates broadcasts their hash, and members with a different hash fetch them over TCP.
 extension GossipStateMachine {
     /// Broadcasts the hash of this node's certificates after a change.
     mutating func announceCertificates(_ digest: UInt64) {
         certificateDigest = digest
-        broadcast(
-            Self.encodeMessage { $0.writeCertificateDigest(digest) },
-            minProtocolVersion: GossipProtocolVersion.firstWithCertificates
-        )
+        broadcast(Self.encodeMessage { $0.writeCertificateDigest(digest) })
     }
 
     /// Piggybacks the certificate hash on a payload, for members that missed the broadcast.
-    func writeCertificateDigest(_ writer: inout PayloadWriter, for peerProtocolVersion: UInt8) {
-        guard peerProtocolVersion >= GossipProtocolVersion.firstWithCertificates, let digest = certificateDigest else {
-            return
-        }
-        writer.writeCertificateDigest(digest)
+    func writeCertificateDigest(_ writer: inout PayloadWriter) {
+        if let certificateDigest { writer.writeCertificateDigest(certificateDigest) }
     }
 
     /// Handles another member's certificate hash and returns whether the message was valid.
@@ -31,8 +24,7 @@ extension GossipStateMachine {
     mutating func requestCertificates(fromMember name: String, request: [UInt8]) {
         var writer = PayloadWriter(maxBytes: settings.maxTCPPayloadBytes)
         guard let slot = memberTable.slot(ofMemberNamed: name), slot > 0, memberTable.entries[slot].isLive,
-            lifecycle == .running,
-            supportedProtocolVersion(ofMemberAt: slot) >= GossipProtocolVersion.firstWithCertificates,
+            lifecycle == .running, memberTable.entries[slot].acceptsQueries,
             writer.writeCertificateMessage(.certificateRequest, body: request)
         else { return pendingEffects.append(.certificates(nil, of: name)) }
         writer.writeMember(localRecord)

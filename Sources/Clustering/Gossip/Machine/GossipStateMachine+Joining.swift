@@ -63,8 +63,7 @@ extension GossipStateMachine {
         timers.nextJoinAt = nil
         guard lifecycle == .running, !isJoined else { return }
         if seeds.remoteAddresses.isEmpty { return waitForInboundContact() }
-        // Encode for the oldest protocol version, since the seeds' versions are not known yet.
-        let request = encodeState(.stateRequest, sections: .all, for: GossipProtocolVersion.first)
+        let request = encodeState(.stateRequest, sections: .all)
         for address in seeds.takeNextSeeds(count: Self.seedsPerJoinAttempt) {
             _ = sendTCPRequest(.join, to: address, request: request)
         }
@@ -84,7 +83,7 @@ extension GossipStateMachine {
         }
         if !timers.didTryJoiningViaNonSeed, let slot = randomLiveMemberSlots(count: 1).first {
             timers.didTryJoiningViaNonSeed = true
-            let request = encodeState(.stateRequest, sections: .all, for: supportedProtocolVersion(ofMemberAt: slot))
+            let request = encodeState(.stateRequest, sections: .all)
             if sendTCPRequest(.join, to: memberTable.entries[slot].address, request: request) != nil { return }
         }
         timers.didTryJoiningViaNonSeed = false
@@ -103,8 +102,10 @@ extension GossipStateMachine {
         if memberTable.liveMemberSlots.isEmpty, time - startedAt >= peerDiscoveryTimeout { return markJoined() }
         timers.nextJoinAt =
             time + (seeds.remoteAddresses.isEmpty ? Self.joinAttemptDelay : Self.retryDelayWhenSeedIsSelf)
-        guard !pendingTCPRequests.contains(.join), let slot = randomLiveMemberSlots(count: 1).first else { return }
-        let request = encodeState(.stateRequest, sections: .all, for: supportedProtocolVersion(ofMemberAt: slot))
+        guard !pendingTCPRequests.contains(.join), let slot = randomLiveMemberSlots(count: 1).first,
+            !memberTable.entries[slot].isOutdated
+        else { return }
+        let request = encodeState(.stateRequest, sections: .all)
         _ = sendTCPRequest(.join, to: memberTable.entries[slot].address, request: request)
     }
 

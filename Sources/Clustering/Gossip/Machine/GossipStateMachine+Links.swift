@@ -163,12 +163,11 @@ extension GossipStateMachine {
         }
     }
 
-    /// Tells a member over UDP that TCP connections to it fail, in a form that older releases ignore.
+    /// Tells a member over UDP that TCP connections to it fail.
     private mutating func sendTCPBlockedNotice(toMemberAt slot: Int) {
         var record = memberTable.entries[slot].memberRecord(now: time)
         record.state = .alive
         record.accuserHash = 0
-        record.alternateAddresses = record.alternateAddresses ?? []
         record.isTCPBlocked = true
         var writer = PayloadWriter(maxBytes: settings.maxUDPPayloadBytes)
         writer.writeMember(record)

@@ -34,15 +34,12 @@ extension GossipStateMachine {
     private mutating func nextLoadMessages(maxMessageBytes: Int, wantsRelay: Bool) -> [LoadReportMessage] {
         let isFullReport = memberListVersionAtLastFullLoadReport != memberTable.liveMembersVersion
         memberListVersionAtLastFullLoadReport = memberTable.liveMembersVersion
-        let version: UInt8 = memberTable.minProtocolVersion
         return loadMessageBuilder.nextMessages(
             now: time,
             refreshPeriod: isFullReport ? .zero : settings.unchangedReportResendPeriod,
             maxMessageBytes: maxMessageBytes,
             wantsRelay: wantsRelay,
-            bytesPerSecond: version >= GossipProtocolVersion.firstWithLoadBudget
-                ? Self.loadBytesPerSecond / max(1, memberTable.liveMemberSlots.count) : nil,
-            peersExpireCounts: version >= GossipProtocolVersion.firstWithCountExpiry
+            bytesPerSecond: Self.loadBytesPerSecond / max(1, memberTable.liveMemberSlots.count)
         )
     }
 
@@ -120,14 +117,12 @@ extension GossipStateMachine {
         }
     }
 
-    /// Returns recently broadcast messages to resend, limited to half a packet and to message kinds that all members
-    /// support.
+    /// Returns recently broadcast messages to resend, limited to half a packet.
     private mutating func takeMessagesToRebroadcast() -> [UInt8] {
         guard !rebroadcasts.isEmpty else { return [] }
         var bytes: [UInt8] = []
-        let common = memberTable.minProtocolVersion
-        for echo in rebroadcasts where echo.minProtocolVersion <= common {
-            if bytes.count + echo.message.count <= settings.maxUDPPayloadBytes / 2 { bytes += echo.message }
+        for message in rebroadcasts where bytes.count + message.count <= settings.maxUDPPayloadBytes / 2 {
+            bytes += message
         }
         rebroadcasts = []
         return bytes
@@ -142,6 +137,7 @@ extension GossipStateMachine {
         }
         memberTable.entries[slot].lastLoadSequence = message.sequence
         setProtocolVersion(message.protocolNumber, ofMemberAt: slot)
+        guard !memberTable.entries[slot].isOutdated else { return }
         if !message.report.rateLimitUsage.isEmpty {
             let hash = message.report.rateLimitUsage.reduce(UInt64(0)) {
                 HashMixer.combine(HashMixer.combine($0, $1.key.rawValue), $1.refillMicroseconds)
@@ -171,16 +167,10 @@ extension GossipStateMachine {
         memberTable.entries[slot].countExpiry.track(counts)
     }
 
-    mutating func setProtocolVersion(_ protocolVersion: UInt8, ofMemberAt slot: Int) {
-        guard memberTable.entries[slot].protocolNumber != protocolVersion else { return }
-        memberTable.entries[slot].protocolNumber = protocolVersion
-        isClusterViewStale = true
-    }
-
     /// Handles health reports that another member forwarded.
     mutating func receive(_ healthReports: [HealthReport], reportedBy reporter: MemberIdentity) {
         guard let slot = memberTable.slot(ofMemberNamed: reporter.name), slot > 0, memberTable.entries[slot].isLive,
-            memberTable.entries[slot].identity == reporter
+            memberTable.entries[slot].identity == reporter, !memberTable.entries[slot].isOutdated
         else { return }
         let newer = memberTable.entries[slot].healthReports.merge(
             healthReports,

@@ -17,7 +17,7 @@ extension GossipStateMachine {
             expiry: expiry
         )
         guard storeAndGossip(backendOverride, isRestoredFromDisk: false) else { return }
-        broadcast(encoded(backendOverride), minProtocolVersion: backendOverride.kind.minProtocolVersion)
+        broadcast(encoded(backendOverride))
     }
 
     /// Restores and gossips the overrides saved before a restart.
@@ -69,12 +69,7 @@ extension GossipStateMachine {
             changesInCurrentStateMerge?.overrides.append(backendOverride)
             return
         }
-        updateQueue.add(
-            encoded(backendOverride),
-            priority: .backendOverride,
-            subjectHash: backendOverride.subject.hash,
-            minProtocolVersion: backendOverride.kind.minProtocolVersion
-        )
+        updateQueue.add(encoded(backendOverride), priority: .backendOverride, subjectHash: backendOverride.subject.hash)
     }
 
     /// Requeues a random sample of overrides, which is how they reach members that are unreachable over TCP.

@@ -26,7 +26,10 @@ extension GossipStateMachine {
         recordPacket(from: sender)
         var packet = ReceivedPacket(sender: sender, source: source, size: payload.count)
         while let kind = reader.nextMessageKind() {
-            if let kind = MessageKind(rawValue: kind) { readMessage(kind, from: &reader, into: &packet) }
+            guard let kind = MessageKind(rawValue: kind), !(kind.carriesSharedState && isOutdated(sender)) else {
+                continue
+            }
+            readMessage(kind, from: &reader, into: &packet)
         }
         recordPacket(from: sender)
         if packet.isMalformed || reader.isTruncated { log(.malformed(sender: sender)) }
@@ -134,14 +137,14 @@ extension GossipStateMachine {
     private mutating func respond(to packet: ReceivedPacket) {
         var isKnownAddress = false
         var accusedSlot: Int?
-        var live: Int?
+        var isLive: Bool = false
         var isUnknownSender = false
         switch memberTable.status(of: packet.sender) {
         case .unknown, .newerEpoch:
             if packet.ping == nil { return exchangeMemberRecords(with: packet.source, maxPacketSize: packet.size) }
             isUnknownSender = !packet.hasSenderRecord
         case .live(let slot):
-            live = slot
+            isLive = true
             isKnownAddress = memberTable.entries[slot].hasAddress(packet.source)
             if memberTable.entries[slot].state == .suspect { accusedSlot = slot }
         case .gone(let slot), .olderEpoch(let slot):
@@ -168,9 +171,9 @@ extension GossipStateMachine {
                 memberTable.entries[accusedSlot].nextSuspicionNoticeAt = time + settings.probePeriod
             }
         }
-        if packet.isDigestWanted { writer.writeDigest(digest(forMemberAt: live), isResponse: true) }
+        if packet.isDigestWanted { writer.writeDigest(digest, isResponse: true) }
         guard !writer.isEmpty else { return }
-        if let live { piggybackUpdates(&writer, toMemberAt: live) }
+        if isLive { piggybackUpdates(&writer) }
         send(writer, to: packet.source)
     }
 

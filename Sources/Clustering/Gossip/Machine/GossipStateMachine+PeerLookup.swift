@@ -12,7 +12,7 @@ extension GossipStateMachine {
         let queries = peerResolver.activeLookupQueries
         guard !queries.isEmpty else { return }
         let members = memberTable.liveMemberSlots.filter { slot in
-            supportedProtocolVersion(ofMemberAt: slot) >= GossipProtocolVersion.firstWithPeerLookups
+            memberTable.entries[slot].acceptsQueries
                 && peerResolver.canQuery(memberHash: memberTable.entries[slot].nameHash)
         }
         var writer = PayloadWriter(maxBytes: settings.maxTCPPayloadBytes)

@@ -60,7 +60,7 @@ extension GossipStateMachine {
         var writer = PayloadWriter(maxBytes: settings.maxUDPPayloadBytes)
         writer.writePing(Ping(sequence: sequence, target: entry.pingTarget))
         if entry.state != .alive { writer.writeMember(entry.memberRecord(now: time)) }
-        piggybackUpdates(&writer, toMemberAt: slot)
+        piggybackUpdates(&writer)
         send(writer, to: entry.address)
     }
 
@@ -115,7 +115,7 @@ extension GossipStateMachine {
         for slot in helpers {
             var writer = PayloadWriter(maxBytes: settings.maxUDPPayloadBytes)
             writer.writePingRequest(request)
-            piggybackUpdates(&writer, toMemberAt: slot)
+            piggybackUpdates(&writer)
             send(writer, to: memberTable.entries[slot].address)
         }
         return true

@@ -10,9 +10,9 @@ extension GossipStateMachine {
 
     /// Removes a dead or departed member from the whole cluster at an operator's request.
     ///
-    /// Broadcasts a record saying that the member left so long ago that it is about to be purged. Older releases
-    /// understand this, and a late state transfer cannot resurrect the member. If it is alive across a partition, it
-    /// also receives the record and refutes it.
+    /// Broadcasts a record saying that the member left so long ago that it is about to be purged, so a late
+    /// state transfer cannot resurrect the member. If it is alive across a partition, it also receives the record and
+    /// refutes it.
     mutating func forgetMember(named name: String) {
         guard lifecycle == .running, nameConflict == nil, let slot = memberTable.slot(ofMemberNamed: name), slot > 0,
             !memberTable.entries[slot].isLive, !isHiddenFromClusterView(memberSlot: slot)

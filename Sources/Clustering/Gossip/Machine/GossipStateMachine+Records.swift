@@ -16,9 +16,9 @@ extension GossipStateMachine {
         let entry = memberTable.entries[slot]
         guard head.identity.epoch == entry.identity.epoch else { return head.identity.epoch > entry.identity.epoch }
         if head.incarnation != entry.incarnation { return head.incarnation > entry.incarnation }
-        // With an unchanged incarnation number, the record matters only if it may supply missing addresses, reports a
-        // worse state, may confirm a suspicion, or is a peer's claim that a dead member is alive.
-        return !entry.areAlternateAddressesCurrent || head.state.rawValue > entry.state.rawValue
+        // With an unchanged incarnation number, the record matters only if it reports a worse state, may confirm a
+        // suspicion, or is a peer's claim that a dead member is alive.
+        return head.state.rawValue > entry.state.rawValue
             || head.state == .suspect && entry.state == .suspect
             || head.state.isLive && entry.state == .dead && head.identity != sender
     }
@@ -43,7 +43,6 @@ extension GossipStateMachine {
         if record.identity.epoch > entry.identity.epoch {
             return replaceMember(at: slot, with: record, isFromMemberItself: isFirstHand)
         }
-        restoreAlternateAddresses(ofMemberAt: slot, from: record)
         switch record.state {
         case .alive:
             if entry.isLive

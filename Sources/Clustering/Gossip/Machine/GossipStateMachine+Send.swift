@@ -1,12 +1,5 @@
 import Base
 
-/// A message that was just broadcast, and is repeated once with the next load report in case it was lost.
-struct PendingRebroadcast: Sendable {
-    var message: [UInt8]
-    /// The minimum ``GossipProtocolVersion`` version that a member needs to receive the message.
-    var minProtocolVersion: UInt8
-}
-
 extension GossipStateMachine {
     /// This node's member record or, after losing a name conflict, the record of the node that holds the name.
     var localRecord: MemberRecord { memberTable.entries[0].memberRecord(now: time) }
@@ -27,18 +20,9 @@ extension GossipStateMachine {
         pendingEffects.append(.send(payload: writer.bytes, to: address))
     }
 
-    /// A member's ``GossipProtocolVersion`` number, or the lowest one until it announces its own.
-    func supportedProtocolVersion(ofMemberAt slot: Int) -> UInt8 {
-        memberTable.entries[slot].protocolNumber ?? GossipProtocolVersion.first
-    }
-
-    /// Appends to an outgoing packet the queued gossip updates that the recipient's protocol version supports.
-    mutating func piggybackUpdates(_ writer: inout PayloadWriter, toMemberAt slot: Int) {
-        updateQueue.writeUpdates(
-            to: &writer,
-            retransmitLimit: retransmitLimit,
-            peerProtocolVersion: supportedProtocolVersion(ofMemberAt: slot)
-        )
+    /// Appends the queued gossip updates to an outgoing packet.
+    mutating func piggybackUpdates(_ writer: inout PayloadWriter) {
+        updateQueue.writeUpdates(to: &writer, retransmitLimit: retransmitLimit)
     }
 
     /// Queues a member's record for gossip.
@@ -70,22 +54,14 @@ extension GossipStateMachine {
     /// - Parameters:
     ///   - message: The encoded message.
     ///   - bypassesRateLimit: Whether to bypass the broadcast rate limit.
-    ///   - minProtocolVersion: The minimum ``GossipProtocolVersion`` number of the recipients.
-    mutating func broadcast(
-        _ message: [UInt8],
-        bypassesRateLimit: Bool = false,
-        minProtocolVersion: UInt8 = GossipProtocolVersion.first
-    ) {
+    mutating func broadcast(_ message: [UInt8], bypassesRateLimit: Bool = false) {
         guard lifecycle != .idle, broadcastLimiter.tryAcquire(at: time) || bypassesRateLimit else { return }
         var writer = PayloadWriter(maxBytes: settings.maxUDPPayloadBytes)
         guard writer.append(message: message) else { return }
-        for slot in broadcastTargetMemberSlots() where supportedProtocolVersion(ofMemberAt: slot) >= minProtocolVersion
-        {
+        for slot in broadcastTargetMemberSlots() {
             pendingEffects.append(.send(payload: writer.bytes, to: memberTable.entries[slot].address))
         }
-        if rebroadcasts.count < 8 {
-            rebroadcasts.append(PendingRebroadcast(message: message, minProtocolVersion: minProtocolVersion))
-        }
+        if rebroadcasts.count < 8 { rebroadcasts.append(message) }
     }
 
     /// The live members and the dead ones, which may be alive across a partition.
@@ -117,7 +93,7 @@ extension GossipStateMachine {
         timers.nextUpdateRoundAt = time + settings.updateInterval
         for slot in randomLiveMemberSlots(count: settings.updateFanout) where !updateQueue.isEmpty {
             var writer = PayloadWriter(maxBytes: settings.maxUDPPayloadBytes)
-            piggybackUpdates(&writer, toMemberAt: slot)
+            piggybackUpdates(&writer)
             send(writer, to: memberTable.entries[slot].address)
         }
     }

@@ -8,14 +8,11 @@ extension GossipStateMachine {
     /// - Parameters:
     ///   - kind: The request or response kind.
     ///   - sections: The sections to include and, in a request, to ask for.
-    ///   - peerProtocolVersion: The receiver's ``GossipProtocolVersion`` number.
     /// - Returns: The payload.
-    mutating func encodeState(_ kind: MessageKind, sections: StateTransferContentFlags, for peerProtocolVersion: UInt8)
-        -> [UInt8]
-    {
+    mutating func encodeState(_ kind: MessageKind, sections: StateTransferContentFlags) -> [UInt8] {
         var writer = PayloadWriter(maxBytes: settings.maxTCPPayloadBytes)
         writer.writeStateTransferHeader(kind, flags: sections.rawValue)
-        writeCertificateDigest(&writer, for: peerProtocolVersion)
+        if lifecycle == .running { writeCertificateDigest(&writer) }
         var isWhole = true
         if sections.contains(.members) {
             for slot in [0] + memberTable.slotsSortedByMemberName.filter({ $0 > 0 }) where isWhole {
@@ -26,7 +23,7 @@ extension GossipStateMachine {
             writer.writeMember(localRecord)
         }
         if sections.contains(.overrides), isWhole {
-            for kind in BackendOverride.Kind.allCases where kind.minProtocolVersion <= peerProtocolVersion {
+            for kind in BackendOverride.Kind.allCases {
                 for backendOverride in overrides.all where isWhole && backendOverride.kind == kind {
                     isWhole = writer.writeBackendOverride(backendOverride, wallMilliseconds: wallMilliseconds)
                 }

@@ -31,7 +31,6 @@ extension GossipStateMachine {
             let identity = memberTable.entries[memberSlot].identity
             var record = memberTable.entries[memberSlot].memberRecord(now: time)
             record.state = .suspect
-            if incarnation != record.incarnation { record.alternateAddresses = nil }
             record.incarnation = incarnation
             record.accuserHash = accuserHash
             updateMember(memberSlot, to: record)

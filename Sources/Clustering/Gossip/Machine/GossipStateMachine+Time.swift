@@ -94,11 +94,7 @@ extension GossipStateMachine {
     }
 
     private mutating func scheduleGossipUpdateRound() {
-        let isWanted =
-            updateQueue.minProtocolVersion.map { least in
-                memberTable.liveMemberSlots.contains { supportedProtocolVersion(ofMemberAt: $0) >= least }
-            } ?? false
-        if !isWanted {
+        if updateQueue.isEmpty || memberTable.liveMemberSlots.isEmpty {
             timers.nextUpdateRoundAt = nil
         } else if timers.nextUpdateRoundAt == nil {
             timers.nextUpdateRoundAt = time + settings.updateInterval * (0.25 + 0.5 * random.nextFraction())
@@ -138,8 +134,13 @@ extension GossipStateMachine {
         isClusterViewStale = false
         var members: [ClusterView.Member] = []
         members.reserveCapacity(memberTable.count)
+        var outdatedMembers: [OutdatedMember] = []
         for slot in memberTable.slotsSortedByMemberName where !isHiddenFromClusterView(memberSlot: slot) {
             let entry = memberTable.entries[slot]
+            if let outdated = OutdatedMember(entry) {
+                if entry.isLive { outdatedMembers.append(outdated) }
+                continue
+            }
             members.append(
                 ClusterView.Member(
                     identity: entry.identity,
@@ -159,6 +160,7 @@ extension GossipStateMachine {
         let view = ClusterView(
             localIdentity: localIdentity,
             members: members,
+            outdatedMembers: outdatedMembers,
             overrides: activeOverrides,
             minProtocolVersion: memberTable.minProtocolVersion
         )

@@ -24,9 +24,9 @@ extension GossipStateMachine {
         var nameResponses: [PeerServiceDiscoveryResult.Query: PeerServiceDiscoveryResult] = [:]
         var certificateRequest: [UInt8]?
         var certificates: [UInt8]?
-        /// The hash of the overrides in this state transfer that add or remove backends.
-        var additionsHash: UInt64 = 0
         var isMalformed = false
+        /// Whether the sender is an ``OutdatedMember``.
+        var isOutdated: Bool = false
     }
 
     /// The hashes of the member table and the override store, which peers compare to detect divergence.
@@ -36,19 +36,6 @@ extension GossipStateMachine {
             overridesHash: overrides.digest(of: .override),
             additionsHash: overrides.digest(of: .addition)
         )
-    }
-
-    /// Returns the table hashes to send to a member.
-    ///
-    /// `slot` is its member table index, or nil if it is unknown.
-    func digest(forMemberAt slot: Int?) -> GossipStateDigest {
-        var digest = digest
-        if slot.map({ supportedProtocolVersion(ofMemberAt: $0) < GossipProtocolVersion.firstWithBackendAdditions })
-            ?? true
-        {
-            digest.additionsHash = nil
-        }
-        return digest
     }
 
     /// Sends a request over TCP and returns the exchange ID, or nil if too many are in progress.
@@ -78,14 +65,14 @@ extension GossipStateMachine {
             // UDP gossip does not reach the member, so send it the full state over TCP, unless a sync is already
             // running.
             guard !pendingTCPRequests.contains(.sync) else { return }
-            let request = encodeState(.stateRequest, sections: .all, for: supportedProtocolVersion(ofMemberAt: slot))
+            let request = encodeState(.stateRequest, sections: .all)
             _ = sendTCPRequest(.sync, to: memberTable.entries[slot].address, request: request)
             return
         }
         var writer = PayloadWriter(maxBytes: settings.maxUDPPayloadBytes)
-        writer.writeDigest(digest(forMemberAt: slot), isResponse: false)
-        writeCertificateDigest(&writer, for: supportedProtocolVersion(ofMemberAt: slot))
-        piggybackUpdates(&writer, toMemberAt: slot)
+        writer.writeDigest(digest, isResponse: false)
+        writeCertificateDigest(&writer)
+        piggybackUpdates(&writer)
         // Pad the request, since a response to an unknown address may not exceed the request's size. If another node
         // has taken this node's name, the response needs room for that node's member record.
         writer.pad(to: settings.maxUDPPayloadBytes)
@@ -100,8 +87,7 @@ extension GossipStateMachine {
             memberTable.entries[slot].identity == sender
         else { return false }
         var localDigest = digest
-        // Compare the hash of backends added at runtime only if the member sent one. It sends none unless it knows that
-        // both nodes support adding backends.
+        // Compare the hash of backends added at runtime only if the member sent one.
         if peerDigest.additionsHash == nil { localDigest.additionsHash = nil }
         let sections = antiEntropy.sectionsToTransfer(
             localDigest: localDigest,
@@ -111,11 +97,7 @@ extension GossipStateMachine {
             isTransferRunning: pendingTCPRequests.contains(.sync)
         )
         if !sections.isEmpty {
-            let request = encodeState(
-                .stateRequest,
-                sections: sections,
-                for: supportedProtocolVersion(ofMemberAt: slot)
-            )
+            let request = encodeState(.stateRequest, sections: sections)
             _ = sendTCPRequest(.sync, to: memberTable.entries[slot].address, request: request)
         }
         return localDigest != peerDigest
@@ -127,15 +109,14 @@ extension GossipStateMachine {
         guard lifecycle == .running, isJoined, slot > 0, !pendingTCPRequests.contains(.sync),
             antiEntropy.tryStartTransfer(now: time)
         else { return }
-        let request = encodeState(.stateRequest, sections: .all, for: supportedProtocolVersion(ofMemberAt: slot))
+        let request = encodeState(.stateRequest, sections: .all)
         _ = sendTCPRequest(.sync, to: memberTable.entries[slot].address, request: request)
     }
 
     /// Exchanges the full cluster state with the named member, and reports the result.
     mutating func copyState(fromMember name: String) {
         if lifecycle == .running, let slot = memberTable.slot(ofMemberNamed: name), slot > 0 {
-            let version: UInt8 = supportedProtocolVersion(ofMemberAt: slot)
-            let request: [UInt8] = encodeState(.stateRequest, sections: .all, for: version)
+            let request: [UInt8] = encodeState(.stateRequest, sections: .all)
             if sendTCPRequest(.copy(name), to: memberTable.entries[slot].address, request: request) != nil { return }
         }
         pendingEffects.append(.stateCopied(from: name, isComplete: false))
@@ -151,23 +132,15 @@ extension GossipStateMachine {
         guard lifecycle != .idle else { return nil }
         // This node has contacted itself through a seed address. Respond so that it recognizes the address, but merge
         // no state.
-        guard sender != localIdentity else {
-            return encodeState(.stateResponse, sections: [], for: GossipProtocolVersion.current)
-        }
-        guard lifecycle == .running else {
-            return encodeState(.stateResponse, sections: .members, for: GossipProtocolVersion.first)
-        }
+        guard sender != localIdentity else { return encodeState(.stateResponse, sections: []) }
+        guard lifecycle == .running else { return encodeState(.stateResponse, sections: .members) }
         guard let content = mergeStateTransfer(request, from: sender), !content.isMalformed else {
             log(.malformed(sender: sender))
             return nil
         }
         if let sections = content.requestedSections {
-            if sections.contains(.members) { markJoined() }
-            return encodeState(
-                .stateResponse,
-                sections: sections,
-                for: content.protocolNumber ?? GossipProtocolVersion.first
-            )
+            if sections.contains(.members), !content.isOutdated { markJoined() }
+            return encodeState(.stateResponse, sections: sections)
         }
         if let request = content.connectivityRequest { return respondToConnectivityRequest(request) }
         if !content.nameRequests.isEmpty { return encodeLookupResponse(to: content.nameRequests, using: lookUp) }
@@ -202,20 +175,13 @@ extension GossipStateMachine {
         }
         switch pending.purpose {
         case .join:
-            guard content.isResponse else { return endJoinRound() }
+            guard content.isResponse, !content.isOutdated else { return endJoinRound() }
             markJoined()
-            // The join request used the oldest protocol version, which cannot carry backends added at runtime.
-            // Synchronize again if the two nodes disagree on those backends.
-            if content.additionsHash != overrides.digest(of: .addition),
-                case .live(let slot) = memberTable.status(of: sender)
-            {
-                synchronizeState(withMemberAt: slot)
-            }
         case .copy(let name):
             // A member that has left responds without its overrides.
-            guard content.isResponse, sender.name == name, case .live = memberTable.status(of: sender) else {
-                return handleTCPFailure(pending)
-            }
+            guard content.isResponse, !content.isOutdated, sender.name == name,
+                case .live = memberTable.status(of: sender)
+            else { return handleTCPFailure(pending) }
             markJoined()
             pendingEffects.append(.stateCopied(from: name, isComplete: true))
         case .probe(let slot, let epoch):
@@ -257,15 +223,18 @@ extension GossipStateMachine {
     /// Merges a TCP payload and returns its other contents, or nil if its version is unsupported.
     private mutating func mergeStateTransfer(_ payload: [UInt8], from sender: MemberIdentity) -> TransferContents? {
         guard var reader = PayloadReader(payload) else { return nil }
-        var content = TransferContents()
+        var content = TransferContents(isOutdated: isOutdated(sender))
         changesInCurrentStateMerge = StateMergeChanges()
         while let kind = reader.nextMessageKind() {
-            guard let kind = MessageKind(rawValue: kind) else { continue }
+            guard let kind = MessageKind(rawValue: kind), !(content.isOutdated && kind.carriesSharedState) else {
+                continue
+            }
             switch kind {
             case .stateRequest, .stateResponse:
                 let sections = reader.readByte().map(StateTransferContentFlags.init(rawValue:))
                 if kind == .stateRequest { content.requestedSections = sections } else { content.isResponse = true }
-                content.protocolNumber = max(reader.readByte() ?? 0, GossipProtocolVersion.first)
+                let number: UInt8 = max(reader.readByte() ?? 0, GossipProtocolVersion.first)
+                (content.protocolNumber, content.isOutdated) = (number, number < GossipProtocolVersion.oldest)
             case .streamPing: content.streamPing = reader.readTarget()
             case .pathRequest: content.connectivityRequest = reader.readConnectivityRequest()
             case .pathResponse: content.connectivityResponse = reader.readConnectivityResponse()
@@ -284,10 +253,7 @@ extension GossipStateMachine {
                 else { continue }
                 receive(record, from: sender, isStateTransfer: true)
             case .override: receive(reader.readBackendOverride(.override, wallMilliseconds: wallMilliseconds))
-            case .addition:
-                let addition = reader.readBackendOverride(.addition, wallMilliseconds: wallMilliseconds)
-                receive(addition)
-                content.additionsHash &+= addition?.hash ?? 0
+            case .addition: receive(reader.readBackendOverride(.addition, wallMilliseconds: wallMilliseconds))
             case .healthReports:
                 if let owner = reader.readIdentity(), let healthReports = reader.readHealthReports() {
                     receive(healthReports, reportedBy: owner)

@@ -1,12 +1,8 @@
 extension MemberEntry {
-    /// All addresses that the member advertises, starting with the primary address, which is the only one that older
-    /// releases use.
+    /// All addresses that the member advertises, starting with the primary address.
     var addresses: [PeerAddress] {
         [advertisedAddress] + alternateAddresses.filter { !$0.isSameEndpoint(as: advertisedAddress) }
     }
-
-    /// Whether ``alternateAddresses`` is up to date with the member's current incarnation number.
-    var areAlternateAddressesCurrent: Bool { incarnationAtLastAlternateAddressUpdate == incarnation }
 
     func hasAddress(_ address: PeerAddress) -> Bool {
         address.isSameEndpoint(as: advertisedAddress) || alternateAddresses.contains { address.isSameEndpoint(as: $0) }
@@ -26,10 +22,7 @@ extension MemberEntry {
     /// known ones are kept: they are probably right, and the member will announce them.
     mutating func updateAddresses(from record: MemberRecord, versions: IPVersions) {
         advertisedAddress = record.address
-        if let announced = record.alternateAddresses {
-            alternateAddresses = announced
-            incarnationAtLastAlternateAddressUpdate = record.incarnation
-        }
+        if let announced = record.alternateAddresses { alternateAddresses = announced }
         let same = addresses.first { $0.isSameEndpoint(as: address) }
         if let same, versions.canReach(same) {
             address = same

@@ -10,8 +10,6 @@ struct MemberEntry: Sendable {
     var address: PeerAddress
     var advertisedAddress: PeerAddress
     var alternateAddresses: [PeerAddress] = []
-    /// The member's SWIM incarnation number when its alternate addresses were last received, or nil if they never were.
-    var incarnationAtLastAlternateAddressUpdate: UInt64?
     var metadata: MemberMetadata
     /// The member's ``GossipProtocolVersion`` number, or nil until it announces one.
     var protocolNumber: UInt8?
@@ -69,6 +67,12 @@ struct MemberEntry: Sendable {
 
     var isLive: Bool { state.isLive && !isPurged }
 
+    /// Whether the member is an ``OutdatedMember``.
+    var isOutdated: Bool { protocolNumber.map { $0 < GossipProtocolVersion.oldest } ?? false }
+
+    /// Whether the member has announced a version that this node works with.
+    var acceptsQueries: Bool { protocolNumber != nil && !isOutdated }
+
     /// Returns the member's current record for gossiping to peers.
     func memberRecord(now: Duration) -> MemberRecord {
         MemberRecord(
@@ -76,7 +80,7 @@ struct MemberEntry: Sendable {
             incarnation: incarnation,
             state: state,
             address: advertisedAddress,
-            alternateAddresses: areAlternateAddressesCurrent ? alternateAddresses : nil,
+            alternateAddresses: alternateAddresses,
             metadata: metadata,
             accuserHash: state == .suspect || state == .dead ? accuserHash : 0,
             ageSeconds: state.isLive ? 0 : (now - stateChangedAt).wholeMilliseconds / 1_000

@@ -45,6 +45,9 @@ package struct ClusterView: Sendable, Equatable {
         /// Whether the member is alive or suspect.
         package var isLive: Bool { state == .alive || state == .suspect }
 
+        /// Whether the member has announced its version, before which it may be outdated and is sent no queries.
+        package var acceptsQueries: Bool { protocolNumber != nil }
+
         /// Classifies the member at this monotonic time.
         package func presence(now: Duration) -> MemberPresence { .init(state, absence: now - (goneSince ?? now)) }
     }
@@ -53,21 +56,27 @@ package struct ClusterView: Sendable, Equatable {
     package var localIdentity: MemberIdentity
     /// All known members, including this node, one per name and sorted by identity.
     ///
-    /// Members about to be purged are omitted.
+    /// Outdated members and those about to be purged are omitted.
     package var members: [Member]
+    /// The live members that this node does not work with, sorted by name.
+    package var outdatedMembers: [OutdatedMember]
     /// The active backend overrides, sorted by the backend and property that they override.
     package var overrides: [BackendOverride]
     /// The lowest gossip protocol version among this node and all live members.
+    ///
+    /// A member counts as ``GossipProtocolVersion/first`` until it announces its version.
     package var minProtocolVersion: UInt8
 
     package init(
         localIdentity: MemberIdentity,
         members: [Member],
+        outdatedMembers: [OutdatedMember] = [],
         overrides: [BackendOverride],
         minProtocolVersion: UInt8 = GossipProtocolVersion.first
     ) {
         self.localIdentity = localIdentity
         self.members = members
+        self.outdatedMembers = outdatedMembers
         self.overrides = overrides
         self.minProtocolVersion = minProtocolVersion
     }

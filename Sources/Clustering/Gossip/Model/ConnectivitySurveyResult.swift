@@ -3,8 +3,6 @@ package struct ConnectivitySurveyResult: Sendable, Equatable {
     package enum ResponseStatus: String, Sendable, Equatable {
         /// The member reported its connectivity.
         case responded = "told"
-        /// The member's release does not support surveys.
-        case unsupported = "older"
         /// The member was unreachable over TCP or timed out.
         case unreachable = "silent"
     }

@@ -59,7 +59,7 @@ package struct LoadReport: Sendable, Equatable {
 
     /// The minimum time for which a member's load reports still list a removed backend, with a count of 0, in case of packet loss.
     package static let minTimeToReportRemovedBackend =
-        LoadReportMessageBuilder.zeroRepeatTime - .milliseconds(800)
+        GossipDeltaSelector.zeroRepeatTime - .milliseconds(800)
 
     /// In-flight counts by backend.
     package var backendCounts: [BackendCount]

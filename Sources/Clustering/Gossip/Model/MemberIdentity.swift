@@ -22,8 +22,7 @@ package struct MemberIdentity: Hashable, Sendable, Comparable {
 ///
 /// Members give a name to the node with the latest epoch (start time), so the older node reclaims it by announcing an
 /// epoch just after the newer node's. Such epochs are multiples of 8 and ordinary ones are not, so a node can tell
-/// whether its rival has reclaimed the name or merely started later. A node of release `a74541a` may start with any
-/// epoch, and is therefore misjudged one time in eight.
+/// whether its rival has reclaimed the name or merely started later.
 extension MemberIdentity {
     private static let nameReclaimEpochMultiple: UInt64 = 8
     /// The number of start times (epochs) from which a node picks at random to win its name back from another node.

@@ -7,7 +7,7 @@ import Base
 package struct BackendOverride: Sendable, Hashable {
     /// Whether an override changes an existing backend, or adds or removes one.
     ///
-    /// The two kinds use separate gossip messages and files, because the first Apus release supports only the former.
+    /// The two kinds use separate gossip messages and files.
     package enum Kind: String, Sendable, CaseIterable {
         /// Changes the weight or drain state of an existing backend.
         case override = "overrides"
@@ -73,7 +73,7 @@ package struct BackendOverride: Sendable, Hashable {
 
     /// Returns an expiry time 100 years after `wallMilliseconds`, which marks a backend override as permanent.
     ///
-    /// A separate flag is not used, because older releases would drop an override that had one.
+    /// Gossip messages and the overrides file have no separate flag for that.
     package static func farFutureExpiry(from wallMilliseconds: UInt64) -> UInt64 {
         wallMilliseconds.saturatingAdd(100 * yearMilliseconds)
     }

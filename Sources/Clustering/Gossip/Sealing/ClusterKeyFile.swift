@@ -13,11 +13,13 @@ package enum ClusterKeyFile {
         guard bytes.count <= maxFileBytes else {
             throw KeyFileError(file: fileName, issues: [.init(line: nil, problem: .tooLarge)])
         }
-        let bytes = TextFileNormalizer.normalized(bytes)
+        guard let file = TextFile(bytes) else {
+            throw KeyFileError(file: fileName, issues: [.init(line: nil, problem: .notText)])
+        }
         var keys: [ClusterKey] = []
         var lines: [ClusterKeyID: Int] = [:]
         var failures: [KeyFileError.Issue] = []
-        for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
+        for (index, line) in file.lines.enumerated() {
             let number = index + 1
             switch parseKey(of: line) {
             case .success(nil):
@@ -57,6 +59,6 @@ package enum ClusterKeyFile {
     }
 
     private static func isBlank(_ byte: UInt8) -> Bool {
-        byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") || byte == UInt8(ascii: "\r")
+        byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t")
     }
 }

@@ -15,7 +15,6 @@ struct GossipUpdateQueue: Sendable {
         var subject: UInt64
         var variant: UInt64
         var message: [UInt8]
-        var protocolNumber: UInt8
         var transmitCount = 0
     }
 
@@ -24,8 +23,6 @@ struct GossipUpdateQueue: Sendable {
 
     var isEmpty: Bool { items.isEmpty }
     var count: Int { items.count }
-    /// The lowest ``GossipProtocolVersion`` number that any queued update requires, or nil if the queue is empty.
-    var minProtocolVersion: UInt8? { items.lazy.map(\.protocolNumber).min() }
 
     /// Queues a gossip update, replacing older ones about the same member or backend override.
     ///
@@ -35,14 +32,7 @@ struct GossipUpdateQueue: Sendable {
     ///   - subjectHash: A hash that identifies the member or override.
     ///   - variant: Distinguishes updates on one subject that must all be sent, such as suspicions from different
     ///     members. Updates with different nonzero variants do not replace each other.
-    ///   - minProtocolVersion: The minimum gossip protocol version of the recipients.
-    mutating func add(
-        _ message: [UInt8],
-        priority: Priority,
-        subjectHash: UInt64,
-        variant: UInt64 = 0,
-        minProtocolVersion: UInt8 = GossipProtocolVersion.first
-    ) {
+    mutating func add(_ message: [UInt8], priority: Priority, subjectHash: UInt64, variant: UInt64 = 0) {
         items.removeAll {
             $0.priority == priority && $0.subject == subjectHash
                 && (variant == 0 || $0.variant == variant || $0.variant == 0)
@@ -50,30 +40,17 @@ struct GossipUpdateQueue: Sendable {
         if items.count >= Self.capacity, let evictionCandidate = evictionCandidate() {
             items.remove(at: evictionCandidate)
         }
-        items.append(
-            Item(
-                priority: priority,
-                subject: subjectHash,
-                variant: variant,
-                message: message,
-                protocolNumber: minProtocolVersion
-            )
-        )
+        items.append(Item(priority: priority, subject: subjectHash, variant: variant, message: message))
     }
 
-    /// Writes the queued updates that protocol version `peerProtocolVersion` supports, using at most `maxBytes` bytes.
+    /// Writes the queued updates, using at most `maxBytes` bytes.
     ///
     /// An update is removed from the queue once it has been sent `retransmitLimit` times.
-    mutating func writeUpdates(
-        to writer: inout PayloadWriter,
-        retransmitLimit: Int,
-        maxBytes: Int = .max,
-        peerProtocolVersion: UInt8 = GossipProtocolVersion.first
-    ) {
+    mutating func writeUpdates(to writer: inout PayloadWriter, retransmitLimit: Int, maxBytes: Int = .max) {
         guard !items.isEmpty else { return }
         let last = writer.bytes.count + min(maxBytes, writer.writableBytes)
         var isSpent = false
-        for index in indicesInSendOrder() where items[index].protocolNumber <= peerProtocolVersion {
+        for index in indicesInSendOrder() {
             guard writer.bytes.count + items[index].message.count <= last else { continue }
             guard writer.append(message: items[index].message) else { continue }
             items[index].transmitCount += 1

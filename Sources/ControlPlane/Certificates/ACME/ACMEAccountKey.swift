@@ -12,8 +12,7 @@ struct ACMEAccountKey: Sendable, Equatable {
 
         /// Parses the base64 key provided by the CA; returns nil if it is invalid.
         init?(keyID: String, text: [UInt8]) {
-            let characters = TextFileNormalizer.normalized(text).filter { $0 > UInt8(ascii: " ") }
-            guard let bytes = Base64.decodeLenient(characters), !bytes.isEmpty else { return nil }
+            guard let bytes = Base64.decodeKey(inFile: text) else { return nil }
             self.keyID = keyID
             self.hmacKey = SymmetricKey(data: bytes)
         }

@@ -68,7 +68,7 @@ struct DNSChallengeProvider: Sendable {
         let title = "the name server \(server.address.text)"
         guard let bytes = try? FileContents(path: server.tsigKeyFile, maxSize: 64 << 10).bytes,
             let key = DNSUpdate.Key(name: server.tsigKeyName, text: bytes)
-        else { return "\(server.tsigKeyFile) does not contain a base64 TSIG key" }
+        else { return "\(server.tsigKeyFile) does not contain a base64 TSIG key; save only the key, as UTF-8" }
         let now = time(nil)
         var rejection: Int?
         for zone in update.candidateZones {

@@ -11,12 +11,7 @@ struct DNSUpdate: Sendable {
 
         /// Parses a base64 TSIG key as printed by `tsig-keygen`, or returns nil if it is invalid.
         init?(name: String, text: [UInt8]) {
-            guard
-                let bytes = Base64.decodeLenient(TextFileNormalizer.normalized(text).filter { $0 > UInt8(ascii: " ") }),
-                !bytes.isEmpty
-            else {
-                return nil
-            }
+            guard let bytes = Base64.decodeKey(inFile: text) else { return nil }
             self.name = name
             self.secret = SymmetricKey(data: bytes)
         }

@@ -124,12 +124,15 @@ package struct ACMEOrderRunner: Sendable {
     package static func diagnostics(forEABKeyFile path: String) -> [ReferencedFileDiagnostic] {
         do throws(FileReadError) {
             let bytes = try FileContents(path: path, maxSize: maxExternalAccountKeySize).bytes
+            guard let file = TextFile(bytes) else {
+                return [ReferencedFileDiagnostic("\(path): \(TextFile.encodingError)")]
+            }
             let remedy = "save only the key, without a name, quotes or comments"
             guard ACMEAccountKey.ExternalAccountBinding(keyID: "", text: bytes) != nil else {
                 return [ReferencedFileDiagnostic("\(path): does not contain a base64 key; \(remedy)")]
             }
             // Warn if the file contains `NAME=KEY` or `NAME KEY`, which may parse as base64 but yields the wrong key.
-            let lines = String(decoding: TextFileNormalizer.normalized(bytes), as: UTF8.self).split(separator: "\n")
+            let lines = file.lossyText.split(separator: "\n")
             let words = lines.map(\.trimmed).joined().split { $0 == "=" || $0.isWhitespace }
             return words.count > 1
                 ? [ReferencedFileDiagnostic("\(path): contains more than a key; \(remedy)", isWarning: true)] : []

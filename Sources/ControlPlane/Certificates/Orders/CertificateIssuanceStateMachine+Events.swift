@@ -138,7 +138,7 @@ extension CertificateIssuanceStateMachine {
             : publishedCertificateState?.certificates[job.name]
     }
 
-    /// Adds settings to the backoffs that an earlier release recorded, so that other settings end them.
+    /// Adds settings to the backoffs that were stored without any, so that other settings end them.
     private mutating func attributeLegacyFailures(toSettingsHash settingsHash: String) {
         for (job, orderState) in orderStates
         where orderState.failedSettingsHashes == nil && orderState.retryAt ?? 0 > wallClockSeconds {

@@ -33,7 +33,7 @@ extension CertificateIssuanceStateMachine {
     /// Merges a record from a disk or a member, and returns whether the store changed.
     ///
     /// Generations of unrelated histories say nothing about age. If the better certificate would lose, it is written
-    /// again with a higher generation, which members of every release accept.
+    /// again with a higher generation, which all members accept.
     mutating func merge(_ record: ReplicatedACMERecord) -> Bool {
         guard record.subject.hasPrefix("certificate "), let stored = store.records[record.subject],
             record.generation < CertificateRecordStore.maxGeneration

@@ -1,5 +1,5 @@
 package import ApusConfiguration
-import Base
+package import Base
 import Glibc
 import HTTPClient
 package import Logging
@@ -26,6 +26,7 @@ package final class CertificateManager: @unchecked Sendable {
     /// Resolves a name's CNAME target, or returns nil if it has none.
     let resolveCNAME: @Sendable (String) async -> String?
     private let stateFile: CertificateStateFile
+    private let problems: StateFileProblems
     package let isSharedWithCluster: Bool
     private(set) var stateMachine: CertificateIssuanceStateMachine
     /// The transport to other members, or nil if certificates and private keys are not shared with a cluster.
@@ -63,6 +64,7 @@ package final class CertificateManager: @unchecked Sendable {
         name: String,
         isSharedWithCluster: Bool,
         directory: String,
+        problems: StateFileProblems,
         issuedCertificates: IssuedCertificates,
         listeners: @escaping @Sendable () -> [(name: String, tls: ListenerTLS)],
         readiness: any CertificateReadinessObserver,
@@ -76,6 +78,7 @@ package final class CertificateManager: @unchecked Sendable {
             isSharedWithCluster: isSharedWithCluster
         )
         self.stateFile = CertificateStateFile(in: directory, nodeName: name)
+        self.problems = problems
         self.issuedCertificates = issuedCertificates
         self.listeners = listeners
         self.readinessObserver = readiness
@@ -291,7 +294,12 @@ package final class CertificateManager: @unchecked Sendable {
 
     private func persist(_ records: [ReplicatedACMERecord]) {
         self.unsavedRecords = records
-        guard !self.isWritingStateFile, !self.isStateFileWriteProtected else { return }
+        let path: String = self.stateFile.path
+        guard !self.isStateFileWriteProtected else {
+            let error: String = "\(path): not overwriting an unreadable file; fix or remove it and restart the node"
+            return self.problems.record(records.isEmpty ? nil : error, for: path)
+        }
+        guard !self.isWritingStateFile else { return }
         self.isWritingStateFile = true
         self.unsavedRecords = nil
         let (file, text) = (
@@ -300,9 +308,10 @@ package final class CertificateManager: @unchecked Sendable {
         )
         let written: EventLoopPromise<String?> = self.eventLoop.makePromise()
         BlockingQueue.stateDirectory.run({ file.write(text) }, completion: { written.completeWith($0) })
-        written.futureResult.recover { "\($0)" }.whenComplete { result in
+        written.futureResult.recover { "\(path): \($0)" }.whenSuccess { result in
             self.isWritingStateFile = false
-            guard case .success(let errorMessage?) = result else {
+            self.problems.record(result, for: path)
+            guard let errorMessage = result else {
                 self.lastWriteError = nil
                 if let records = self.unsavedRecords { self.persist(records) }
                 return

@@ -18,7 +18,7 @@ struct CertificateStateFile: Sendable {
     private static let fileNameSuffix = ".txt"
 
     private let directory: String
-    private let path: String
+    let path: String
 
     init(in directory: String, nodeName: String) {
         self.directory = directory

@@ -143,7 +143,7 @@ struct ClusterACMEAccount: Codable, Sendable, Equatable {
     /// The private key in PEM.
     var key: String
     var url: String
-    /// The ACME account's email address; nil if there is none or an earlier release saved the account.
+    /// The ACME account's email address; nil if there is none or the account was stored without it.
     var email: String?
 
     private enum CodingKeys: String, CodingKey {
@@ -183,7 +183,7 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
     var account: String
     /// The ACME challenge type that succeeded, which the next order tries first.
     var challengeType: String?
-    /// When the order finished, in Unix seconds; nil from releases up to 0.4.0.
+    /// When the order finished, in Unix seconds; nil in a record that was stored without it.
     var obtainedAt: Int?
     /// The number of automatic renewals in quick succession that led to this certificate.
     var renewalStreak: Int?
@@ -248,13 +248,13 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
     var retryAt: Int?
     /// The hashes of the ACME settings with which ordering failed, most recent last.
     ///
-    /// Nil if an earlier release wrote the record, in which case no settings count as untried.
+    /// Nil in a record that was stored without them, in which case no settings count as untried.
     var failedSettingsHashes: [String]?
     /// The renewal time in Unix seconds, chosen from the CA's suggested window.
     var renewAt: Int?
     /// Whether an operator has forced a renewal.
     var isRenewalRequested: Bool?
-    /// The identifier of the certificate that the writer had; empty if it had none, and nil from releases up to 0.4.0.
+    /// The identifier of the certificate that the writer had; empty if it had none, and nil if stored without it.
     var certificateID: String?
 
     private enum CodingKeys: String, CodingKey {
@@ -265,7 +265,7 @@ struct ACMEOrderState: Codable, Sendable, Equatable {
         case failures = "failures"
         case error = "error"
         case retryAt = "retryAt"
-        // Releases up to 0.4.0 use "tried" for hashes that include all names. Without that key, they keep the backoff.
+        // Stored records may have the key "tried", whose hashes include all names; do not reuse it.
         case failedSettingsHashes = "failedSettings"
         case renewAt = "renewAt"
         case isRenewalRequested = "isRequested"

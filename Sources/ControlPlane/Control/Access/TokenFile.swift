@@ -37,10 +37,10 @@ package enum TokenFile {
     }
 
     static func parseTokens(in bytes: [UInt8], fromFile path: String) throws(LoadError) -> [String] {
-        let bytes = TextFileNormalizer.normalized(bytes)
+        guard let file = TextFile(bytes) else { throw LoadError(description: "\(path): \(TextFile.encodingError)") }
         var tokens: [String] = []
-        for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
-            let text = line.drop { " \t\r".utf8.contains($0) }
+        for (index, line) in file.lines.enumerated() {
+            let text = line.drop { " \t".utf8.contains($0) }
             guard let first = text.first, first != UInt8(ascii: "#") else { continue }
             guard text.count <= maxTokenSize, text.allSatisfy({ (0x21...0x7E).contains($0) }) else {
                 let rule = "a token must be 1 to \(maxTokenSize) printable ASCII characters without spaces"

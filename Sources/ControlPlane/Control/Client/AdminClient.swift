@@ -50,21 +50,12 @@ package struct AdminClient: Sendable {
 
     /// Fetches what needs attention in the cluster.
     package func problems() throws(AdminClientError) -> [ClusterProblem] {
-        // A 0.1.0 node sends no list of problems, so derive it from that node's full report.
-        guard let problems = try read(ClusterOverview.self, at: "/v1/cluster?pool=").problems else {
-            return try clusterOverview().findProblems()
-        }
-        return problems
+        try read(ClusterOverview.self, at: "/v1/cluster?pool=").problems ?? []
     }
 
     /// Fetches the current state of a backend on each member.
     package func status(ofBackend backend: String, inPool pool: String) throws(AdminClientError) -> BackendStatus {
-        do {
-            return try read(BackendStatus.self, at: BackendAdminAPIPath(pool: pool, backend: backend).encodedPath)
-        } catch {
-            guard case .rejected(405, _) = error else { throw error }
-            throw .rejected(status: 405, message: "its release cannot report on a backend; upgrade it to use --wait")
-        }
+        try read(BackendStatus.self, at: BackendAdminAPIPath(pool: pool, backend: backend).encodedPath)
     }
 
     /// Sets or clears a backend's weight or drain override.

@@ -49,11 +49,11 @@ package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
     package var persistenceError: String?
     /// Why other members have not stored the change, by member.
     package var unconfirmedMembers: [String: String]?
-    /// Members whose release is too old to support the command, and which ignore it.
-    package var outdatedMembers: [String]
-    /// The names under which the pool lists the address; nil from older releases.
+    /// Always empty, but API clients require the key.
+    private var outdatedMembers: [String] = []
+    /// The names under which the pool lists the address.
     package var backendNames: [String]?
-    /// The drains and weights of the backend, which outlast its removal; nil from older releases.
+    /// The drains and weights of the backend, which outlast its removal.
     package var overrides: [BackendOverrideReport]?
     /// The number of backends that are serving on this node after a removal; otherwise nil.
     package var upCount: Int?
@@ -62,14 +62,12 @@ package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
         pool: String,
         address: String,
         backendOverride: BackendListOverrideReport?,
-        persistenceError: String? = nil,
-        outdatedMembers: [String] = []
+        persistenceError: String? = nil
     ) {
         self.pool = pool
         self.address = address
         self.backendOverride = backendOverride
         self.persistenceError = persistenceError
-        self.outdatedMembers = outdatedMembers
     }
 
     private enum CodingKeys: String, CodingKey {

@@ -89,7 +89,7 @@ enum AdminCommandBodyCodec {
     static func parseObject(_ bytes: [UInt8], allowedKeys: [String], exampleBody: String) throws(ParseError) -> [String:
         JSONValue]
     {
-        guard let value = JSONValue(parsing: TextFileNormalizer.convertedToUTF8(of: bytes) ?? bytes) else {
+        guard let text = TextFile(bytes), let value = JSONValue(parsing: text.bytes) else {
             throw ParseError(message: "the body is not valid JSON; send an object such as \(exampleBody)")
         }
         guard case .object(let object) = value else {

@@ -10,10 +10,8 @@ package struct BackendOverrideResponse: Codable, Sendable, Equatable {
     /// Why other members have not stored the change, by member.
     package var unconfirmedMembers: [String: String]?
     /// Whether the override ends when the backend's address leaves the pool.
-    ///
-    /// Nil in responses from older releases.
     package var expiresWhenBackendLeavesPool: Bool?
-    /// The number of backends in the pool, and of those that are serving on this node; nil from older releases.
+    /// The number of backends in the pool, and of those that are serving on this node.
     package var backendCount: Int?
     package var upCount: Int?
 

@@ -30,19 +30,12 @@ enum RequestDryRunAdminRoute {
 extension AdminClient {
     /// Asks the node how it would handle a request.
     ///
-    /// - Throws: `InvalidDryRunQueryError` if the query is invalid or the node is too old, or else ``AdminClientError``.
+    /// - Throws: `InvalidDryRunQueryError` if the query is invalid, or else ``AdminClientError``.
     package func explain(_ query: RequestDryRunQuery) throws -> RequestDryRunReport {
         do throws(AdminClientError) {
             return try send("POST", RequestDryRunAdminRoute.path, query)
-        } catch {
-            switch error {
-            case .rejected(400, let message): throw InvalidDryRunQueryError(message)
-            case .rejected(404, _):
-                throw InvalidDryRunQueryError(
-                    "the node is too old for 'apus explain'; upgrade it, or pass its configuration file with --config"
-                )
-            default: throw error
-            }
+        } catch .rejected(400, let message) {
+            throw InvalidDryRunQueryError(message)
         }
     }
 }

@@ -18,6 +18,9 @@ extension ClusterOverview {
         found += members.compactMap { member in
             condition(of: member, ignoresReadiness: isNoNodeReady).map { warning($0.kind, for: member.name, $0.text) }
         }
+        // Outdated members appear only in this list.
+        found += (cluster?.partlyUnreachableMembers ?? []).filter { peer in !members.contains { $0.name == peer.name } }
+            .map { warning(.memberBlocked, for: $0.name, $0.message) }
         let gone: Set<String> = Set(members.filter { $0.state == .dead || $0.state == .suspect }.map(\.address))
         found += (cluster?.missingSeeds ?? []).filter { !gone.contains($0.name) }.map {
             warning(.seed, for: $0.name, $0.message)

@@ -46,7 +46,7 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
     }
 
     package var level: Level
-    /// The raw value of a ``Kind``, which may be from a newer release; nil from releases up to 0.2.0.
+    /// The raw value of a ``Kind``, which may be from a newer release.
     package var kind: String?
     var parts: [Part]
 

@@ -100,10 +100,8 @@ extension PoolReport {
         return ClusterProblem(.warning, .noSpareHost, ["the quorum of ", pool, text])
     }
 
-    /// Whether a count of the failure window can be a problem; a member of an older release counts nothing.
-    private func isEnough(_ failures: Int) -> Bool {
-        !failureWindow.isMeasured || failures >= PoolFailureWindow.minFailures
-    }
+    /// Whether a count of the failure window can be a problem.
+    private func isEnough(_ failures: Int) -> Bool { failures >= PoolFailureWindow.minFailures }
 
     /// The percentage of requests that fail, or nil if that is no problem.
     private var excessiveFailurePercent: Int? {
@@ -112,7 +110,7 @@ extension PoolReport {
         let wasFailing: Bool = traffic.requests == 0 && failureWindow.endsWithFailure
         guard isFailing || wasFailing, isEnough(failureWindow.failures) else { return nil }
         // Below one failure a second, the current rates rest on too few requests.
-        guard failureWindow.isMeasured, rate < 1 else { return traffic.failurePercent }
+        guard rate < 1 else { return traffic.failurePercent }
         let requests: Int = max(failureWindow.requests, failureWindow.failures)
         return Int((100 * Double(failureWindow.failures) / Double(requests)).rounded())
     }

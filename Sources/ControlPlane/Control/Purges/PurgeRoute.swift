@@ -40,14 +40,6 @@ enum PurgeRoute {
 extension AdminClient {
     /// Purges cached responses on all members.
     package func purge(_ request: PurgeRequest) throws(AdminClientError) -> PurgeReport {
-        do {
-            return try send("POST", PurgeRoute.path, request)
-        } catch {
-            guard case .rejected(404, _) = error else { throw error }
-            throw .rejected(
-                status: 404,
-                message: "no purge API at this address; use the admin address of an upgraded node"
-            )
-        }
+        try send("POST", PurgeRoute.path, request)
     }
 }

@@ -47,10 +47,8 @@ package struct ClusterOverview: Sendable, JSONFieldCodable, TrafficStatsDocument
     package var members: [MemberReport] = []
     /// Live members that did not respond, so their statistics are missing.
     package var unresponsiveMembers: [String] = []
-    /// Live members whose release is too old to report statistics.
-    package var outdatedMembers: [String] = []
     package var report = NodeReport()
-    /// What needs attention, or nil if the release of the responding node does not report it.
+    /// What needs attention, or nil until it has been determined.
     package internal(set) var problems: [ClusterProblem]?
     /// The state of configuration rollouts, or nil before the first rollout.
     package var rollouts: RolloutsDocument?
@@ -68,7 +66,9 @@ package struct ClusterOverview: Sendable, JSONFieldCodable, TrafficStatsDocument
         try json.optionalField("cluster", &cluster)
         try json.field("members", &members)
         try json.field("silent", &unresponsiveMembers)
-        try json.field("older", &outdatedMembers)
+        // Always empty, but API clients require the key.
+        var older: [String] = []
+        try json.field("older", &older)
         try json.optionalField("commands_refused", &commandRejectionReason)
         try json.optionalField("rollouts", &rollouts)
         try json.optionalField("shows_clients", &mayRevealClientData)

@@ -16,8 +16,6 @@ package struct ClusterStatus: Sendable, Equatable, JSONFieldCodable {
     /// Nil if the node does not report it.
     package var isCutOffFromRemoteSeeds: Bool?
     /// The gossip protocol version that all live members support.
-    ///
-    /// Nil from releases without protocol versions.
     package var gossipProtocolVersion: Int?
 
     /// Configured seed addresses that are not cluster members, each with the reason.

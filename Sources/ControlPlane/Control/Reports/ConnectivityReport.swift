@@ -24,8 +24,6 @@ package struct ConnectivityReport: Sendable, Equatable, Codable {
     /// Whether a member reported which peers it can reach.
     package enum ResponseStatus: String, Sendable, Equatable, Codable {
         case responded = "told"
-        /// The member runs an Apus release that is too old for the connectivity check.
-        case outdated = "older"
         /// The member was unreachable over TCP or timed out.
         case unresponsive = "silent"
     }

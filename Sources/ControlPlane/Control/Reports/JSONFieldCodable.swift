@@ -64,7 +64,7 @@ package struct JSONFieldCoder {
         try output.writer.encode(value, for: name, depth: output.depth)
     }
 
-    /// Encodes or decodes a required JSON field, which every release writes.
+    /// Encodes or decodes a required JSON field.
     mutating func field<Value: Codable>(_ name: String, _ value: inout Value) throws {
         if let decodingContainer { value = try decodingContainer.decode(Value.self, forKey: Key(stringValue: name)) }
         try write(name, value)
@@ -77,7 +77,7 @@ package struct JSONFieldCoder {
         if includesTrafficStats { try optionalField(name, &value) } else { try nullableField(name, &value) }
     }
 
-    /// Encodes or decodes a JSON field that older releases omit, in which case it decodes as `defaultValue`.
+    /// Encodes or decodes a JSON field that may be missing, in which case it decodes as `defaultValue`.
     mutating func fieldWithDefault<Value: Codable>(_ name: String, _ value: inout Value, ifMissing defaultValue: Value)
         throws
     {

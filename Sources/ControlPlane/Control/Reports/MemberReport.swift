@@ -116,7 +116,7 @@ extension MemberReport {
     /// The time since a dead member's last report or since it was declared dead, whichever is longer.
     package var unreachableSeconds: Double? { [secondsSinceDeparture, secondsSinceLastReport].compactMap { $0 }.max() }
 
-    /// Classifies the member; it counts as gone if it is dead for a time that a node of an older release does not report.
+    /// Classifies the member; it counts as gone if it is dead for an unknown time.
     package var presence: MemberPresence {
         let longest: Double = MemberPresence.lostPeriod / .seconds(1)
         return MemberPresence(

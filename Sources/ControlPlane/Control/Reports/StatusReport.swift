@@ -20,7 +20,7 @@ package struct StatusReport: Sendable, Equatable, JSONFieldCodable {
     package var memberCount = 0
     /// The node's cluster membership status, or nil on a standalone node.
     package var cluster: ClusterStatus?
-    /// The readiness and drain state of the node's host, or nil if the node's release is too old to report it.
+    /// The readiness and drain state of the node's host.
     package var host: HostStatus?
     /// The listeners with the addresses they are bound to.
     package var listeners: [ListenerAddress] = []

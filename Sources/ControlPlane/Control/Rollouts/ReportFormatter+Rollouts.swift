@@ -37,7 +37,7 @@ extension ReportFormatter {
         switch member.participation {
         case .participating: member.servedRevision.map { "\($0)" } ?? "no shared revision"
         case .notConfigured: "local configuration (rollouts not enabled)"
-        case .unsupported: "local configuration (rollouts require a newer release or cluster.key_file)"
+        case .unsupported: "local configuration (rollouts require cluster.key_file)"
         case .unresponsive: member.isPresumedGone == true ? "no response (presumed gone)" : "no response"
         }
     }

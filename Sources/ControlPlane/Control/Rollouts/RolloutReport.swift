@@ -55,7 +55,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
             case participating = "takes"
             /// The host's configuration has no `rollout` section.
             case notConfigured = "own"
-            /// The member cannot take part in rollouts: its release is too old, or the cluster has no encryption key.
+            /// The member cannot take part in rollouts: it has only just joined, or the cluster has no encryption key.
             case unsupported = "earlier"
             case unresponsive = "silent"
         }

@@ -39,7 +39,7 @@ struct ControlServerRouter: Sendable {
         case command
         /// The route reads or changes the cluster-wide configuration, so it requires a Unix socket or a rollout token.
         case rollout
-        /// A command that is older than admin tokens, and for compatibility stays allowed over TCP if no token is configured.
+        /// A command that is allowed over TCP if no token is configured.
         ///
         /// Do not use this for new commands.
         case legacyCommand

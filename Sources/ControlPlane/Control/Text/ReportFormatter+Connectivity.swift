@@ -36,7 +36,6 @@ extension ReportFormatter {
     /// Returns nil if it did, or if it is dead.
     private static func missingResponseReason(of member: ConnectivityReport.Member) -> String? {
         switch member.responseStatus {
-        case .outdated: "\(member.name) runs an earlier release, which does not support this check"
         case .unresponsive where member.isAlive:
             "\(member.name) did not respond: run 'apus members --check' on that node"
         case .unresponsive, .responded: nil

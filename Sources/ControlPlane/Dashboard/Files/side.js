@@ -18,8 +18,7 @@ function trouble(member, overview) {
   if (member.state === "suspect") return "suspect";
   if (member.draining) return "draining";
   if (!member.ready) return "not ready";
-  if (member.tcp_only) return "reachable over TCP only";
-  return overview.older.includes(member.name) ? "no statistics: older release" : "";
+  return member.tcp_only ? "reachable over TCP only" : "";
 }
 
 function nodeRow() {

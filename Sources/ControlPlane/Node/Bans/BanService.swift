@@ -88,6 +88,7 @@ final class BanService: Service {
                     self.logNewBans()
                     rounds += 1
                     if rounds.isMultiple(of: 30) {
+                        self.logSkippedBans()
                         self.banTable.removeExpired(
                             keepingBlocklists: self.configuredBlocklists,
                             now: WallClock.unixMilliseconds
@@ -134,6 +135,15 @@ final class BanService: Service {
                 metadata: ["client": "\(ban.client)", "seconds": "\(seconds)", "reason": "\(ban.reason)"]
             )
         }
+    }
+
+    private func logSkippedBans() {
+        let count: Int = self.banTable.takeSkippedBanCount()
+        guard count > 0 else { return }
+        self.logger.warning(
+            "clients not banned because the ban table is full",
+            metadata: ["count": "\(count)", "remedy": "add memory, or shorten the bans"]
+        )
     }
 
     /// The number of active bans and rate limits.

@@ -39,6 +39,7 @@ final class BlocklistSnapshotStore: Sendable {
     private let nodeName: String
     private let rpc: MemberRPC
     private let logger: Logger
+    private let problems: StateFileProblems
     /// The blocklist snapshots, by blocklist ID.
     private let blocklistsByID = NIOLockedValueBox<[String: TrackedBlocklist]>([:])
     /// The paths of the saved blocklist files that were unused at the last cleanup.
@@ -46,7 +47,7 @@ final class BlocklistSnapshotStore: Sendable {
 
     init(_ part: Node.ClusterContext) {
         (self.directory, self.rpc, self.logger) = (part.configuration.node.stateDirectory, part.rpc, part.logger)
-        self.nodeName = part.name
+        (self.nodeName, self.problems) = (part.name, part.directory.problems)
         part.rpc.registerHandler(for: Self.rpcTopic) { [blocklistsByID] (request: PageRequest) in
             var page = blocklistsByID.withLockedValue { $0[request.listID]?.list }?.snapshot ?? BlocklistSnapshot()
             page.ranges = Array(page.ranges.dropFirst(request.offset).prefix(Self.rangesPerPage))
@@ -117,6 +118,11 @@ final class BlocklistSnapshotStore: Sendable {
     private func write(_ snapshot: BlocklistSnapshot, id: String) {
         let body: [UInt8] = BinaryPacker.encode(snapshot)
         let error: String? = self.file(id: id).replace(with: Self.fileHeader + SHA256.hash(body) + body)
+        let path: String = self.file(id: id).path
+        self.problems.record(error, for: path) {
+            // The refresher retries the save, but only as long as the list is configured.
+            if self.blocklistsByID.withLockedValue({ $0[id]?.list }) == nil { self.problems.record(nil, for: path) }
+        }
         if let error, self.blocklistsByID.withLockedValue({ $0[id]?.lastFailure == nil }) {
             self.logger.warning("cannot save a local copy of an IP blocklist", metadata: ["reason": "\(error)"])
         }

@@ -18,6 +18,7 @@ final class NodeDrainController: Sendable {
     private let hostDrainMarker: FileBackedFlag
     private let readiness: NodeReadiness
     private let logger: Logger
+    private let problems: StateFileProblems
     private let state = NIOLockedValueBox(State())
     private let isRefreshing = Atomic(false)
     /// Serializes the blocking file operations.
@@ -27,7 +28,7 @@ final class NodeDrainController: Sendable {
     init(_ context: Node.ClusterContext, readiness: NodeReadiness) {
         let name = "drained-\(PercentEncoding.encode(Node.memberMetadata(context).host))"
         self.hostDrainMarker = FileBackedFlag(directory: context.configuration.node.stateDirectory, name: name)
-        (self.readiness, self.logger) = (readiness, context.logger)
+        (self.readiness, self.logger, self.problems) = (readiness, context.logger, context.directory.problems)
         self.readHostDrainMarker()
     }
 
@@ -37,24 +38,38 @@ final class NodeDrainController: Sendable {
     func setInstanceDrained(_ isDrained: Bool) { self.update { $0.isInstanceDrained = isDrained } }
 
     func setHostDrained(_ isDrained: Bool) async -> AdminCommandOutcome {
-        await self.runOnQueue {
+        let outcome: AdminCommandOutcome? = try? await self.queue.run {
             do {
                 try self.hostDrainMarker.setExists(isDrained)
             } catch {
+                self.problems.record("\(self.hostDrainMarker.path): \(error)", for: self.hostDrainMarker.path) {
+                    self.probeDirectory()
+                }
                 return .unavailable(
                     "cannot change \(self.hostDrainMarker.path) (\(error)); make node.state_directory a writable directory"
                 )
             }
+            self.problems.record(nil, for: self.hostDrainMarker.path)
             self.readHostDrainMarker()
             return .done
         }
+        return outcome ?? .unavailable(BlockingQueue.Unavailable().description)
+    }
+
+    /// Ends the problem of a failed command once a marker can be saved; the command itself is never repeated.
+    private func probeDirectory() {
+        let marker: FileBackedFlag = self.hostDrainMarker
+        let probe: FileBackedFlag = FileBackedFlag(directory: marker.directory, name: ".\(marker.name).new")
+        guard (try? probe.setExists(true)) != nil, (try? probe.setExists(false)) != nil else { return }
+        self.problems.record(nil, for: marker.path)
     }
 
     /// Rereads the host's drain marker file, which another instance may have changed, without blocking on the disk.
     func refreshHostDrain() {
         guard !self.isRefreshing.exchange(true, ordering: .relaxed) else { return }
-        self.queue.submit {
+        self.queue.run {
             self.readHostDrainMarker()
+        } completion: { _ in
             self.isRefreshing.store(false, ordering: .relaxed)
         }
     }
@@ -75,9 +90,5 @@ final class NodeDrainController: Sendable {
             change(&state)
             self.readiness.setOperatorDrain(state.isInstanceDrained || state.hostDrainedAt != nil)
         }
-    }
-
-    private func runOnQueue<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
-        await withCheckedContinuation { continuation in self.queue.submit { continuation.resume(returning: body()) } }
     }
 }

@@ -9,7 +9,7 @@ import Systemd
 /// Shares this node's state with the other Apus instances on its host, and reports on the host as a whole.
 ///
 /// State travels in two ways. Flags attached to the shared listening sockets work without gossip, for example while a
-/// rolling restart changes the cluster address. Gossip reaches instances that run older releases or share no sockets.
+/// rolling restart changes the cluster address. Gossip reaches instances that share no sockets.
 final class SameHostInstanceCoordinator: Sendable {
     /// How often the node checks for a host drain and exchanges state with the other instances on its host.
     private static let updateInterval = Duration.milliseconds(100)
@@ -29,7 +29,6 @@ final class SameHostInstanceCoordinator: Sendable {
     private let readiness: NodeReadiness
     /// The inherited sockets other than the health socket, which listeners may or may not use.
     private let trafficSockets: [InheritedSocket]
-    private let healthSockets: [InheritedSocket]
     private let instanceFlags: InterprocessStatusFlags
     private let clientActivity = NIOLockedValueBox(Activity())
     private let probeRateTracker = NIOLockedValueBox(ReadinessProbeRateTracker())
@@ -39,7 +38,6 @@ final class SameHostInstanceCoordinator: Sendable {
         self.drainController = NodeDrainController(part, readiness: readiness)
         let healthName: String? = part.configuration.healthEndpoint?.systemdSocketName
         self.trafficSockets = sockets.filter { $0.name != healthName }
-        self.healthSockets = sockets.filter { $0.name == healthName }
         self.instanceFlags = InterprocessStatusFlags(on: sockets)
         self.instanceFlags.set(.inUse, to: true)
     }
@@ -96,11 +94,8 @@ final class SameHostInstanceCoordinator: Sendable {
                 isPreferred: !isReady && self.instanceFlags.isSetByOthersOnAllSockets(.ready)
             )
             self.instanceFlags.set(.ready, to: isReady)
-            // Release ca20b52c expects this flag on the health socket too. On a socket that lost its listener, it expires.
-            InterprocessStatusFlags(on: used + self.healthSockets).set(
-                .accepting,
-                to: self.proxy.isAcceptingOnSharedSockets
-            )
+            // On a socket that lost its listener, the flag expires.
+            InterprocessStatusFlags(on: used).set(.accepting, to: self.proxy.isAcceptingOnSharedSockets)
             self.instanceFlags.set(.inUse, to: !activity.busyReasons.isEmpty)
             self.instanceFlags.set(.hostDrained, to: isHostDrained)
         }

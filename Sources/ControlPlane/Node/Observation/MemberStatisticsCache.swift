@@ -9,8 +9,6 @@ final class MemberStatisticsCache: Sendable {
     struct QueryResult: Sendable {
         var reports: [(member: String, report: NodeReport)] = []
         var unresponsive: [String] = []
-        /// Members whose release is too old to report statistics.
-        var unsupportedMembers: [String] = []
     }
 
     private static let maxAge = Duration.milliseconds(800)
@@ -47,7 +45,6 @@ final class MemberStatisticsCache: Sendable {
                     round.unresponsive.append(reply.memberName)
                 }
             case .noResponse: round.unresponsive.append(reply.memberName)
-            case .unsupported: round.unsupportedMembers.append(reply.memberName)
             }
         }
         return round

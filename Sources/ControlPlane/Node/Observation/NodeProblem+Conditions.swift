@@ -1,3 +1,4 @@
+import Base
 import Control
 import Discovery
 import NIOConcurrencyHelpers
@@ -7,7 +8,7 @@ extension NodeProblem {
     /// How long a node lists the crash of its previous run.
     private static let crashListingTime: Duration = .seconds(3_600)
 
-    /// Returns the problems with the node's previous run, configuration, certificate orders and backend lists.
+    /// Returns the problems with the node's previous run, configuration, certificate orders, state files and backend lists.
     static func current(_ readiness: NodeReadiness, _ discovery: Discovery) -> [NodeProblem] {
         var problems: [NodeProblem] = []
         if let time = readiness.crashDetectedAt.withLockedValue({ $0 }), .now - time < Self.crashListingTime {
@@ -25,7 +26,7 @@ extension NodeProblem {
         }
         let onDemand: DomainService.Summary = readiness.onDemand.withLockedValue { $0 }
         if let text = onDemand.overdueProblem { problems.append(NodeProblem(.warning, .renewalOverdue, text)) }
-        if let text = onDemand.fileProblem { problems.append(NodeProblem(.warning, .stateFile, text)) }
+        problems += readiness.stateFiles.errors.map { NodeProblem(.warning, .stateFile, "cannot save \($0)") }
         var reportedPools: Set<String> = []
         for source in discovery.sourceStatuses {
             guard let text = PoolReport.DiscoverySource(source).problem, reportedPools.insert(source.pool).inserted

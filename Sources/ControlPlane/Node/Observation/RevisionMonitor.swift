@@ -12,14 +12,11 @@ struct RevisionMonitor {
     /// - Parameters:
     ///   - missingRevision: The number of the committed revision, if the node does not serve it.
     ///   - isInRollout: Whether the node takes part in a running rollout, which assigns its revision.
-    ///   - hasStorageError: Whether the last attempt to store the rollout history failed.
     ///   - now: The monotonic time.
     /// - Returns: The phrase, if there is a problem.
-    mutating func update(missingRevision: Int?, isInRollout: Bool, hasStorageError: Bool, now: Duration) -> String? {
+    mutating func update(missingRevision: Int?, isInRollout: Bool, now: Duration) -> String? {
         self.behindSince = missingRevision == nil || isInRollout ? nil : self.behindSince ?? now
-        if let missingRevision, let since = self.behindSince, now - since >= Self.gracePeriod {
-            return "does not serve the committed revision \(missingRevision); run 'apus rollout list' to see why"
-        }
-        return hasStorageError ? "cannot store revisions; run 'apus rollout list' to see why" : nil
+        guard let missingRevision, let since = self.behindSince, now - since >= Self.gracePeriod else { return nil }
+        return "does not serve the committed revision \(missingRevision); run 'apus rollout list' to see why"
     }
 }

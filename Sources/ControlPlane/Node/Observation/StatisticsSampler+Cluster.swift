@@ -32,7 +32,7 @@ extension StatisticsSampler {
             cluster?.members.map { MemberReport($0) } ?? [node.standaloneMember(Int(local.traffic.inFlight))]
         if let member = query.member, !overview.members.contains(where: { $0.name == member }) { return nil }
         let others = await round
-        (overview.unresponsiveMembers, overview.outdatedMembers) = (others.unresponsive, others.unsupportedMembers)
+        overview.unresponsiveMembers = others.unresponsive
         overview.members.setTraffic([(name, local.traffic)] + others.reports.map { ($0, $1.traffic) })
         local.beginClusterTotal(firstMember: name)
         if let member = query.member, member != name {

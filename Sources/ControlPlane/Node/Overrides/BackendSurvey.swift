@@ -54,7 +54,7 @@ final class BackendSurvey: Sendable {
                 BackendStatus.Member(name: name, backend: backend, in: $0.withBackupLevels(of: local))
             }
         }
-        status.unresponsiveMembers = result.unresponsive + result.unsupportedMembers
+        status.unresponsiveMembers = result.unresponsive
         return status
     }
 

@@ -29,7 +29,7 @@ struct OverrideReceipts: Sendable {
 
     /// Returns why members have not stored a backend's overrides, by member, or nil if all have.
     ///
-    /// Members that do not respond, such as those of earlier releases, are left out.
+    /// Members that do not respond are left out.
     func unconfirmedMembers(pool: String, backend: String) async -> [String: String]? {
         let (request, deadline): (Request, ContinuousClock.Instant) = (
             Request(pool: pool, backend: backend), .now + Self.timeout

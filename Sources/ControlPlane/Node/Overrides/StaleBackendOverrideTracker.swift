@@ -3,7 +3,7 @@ import Gossip
 /// Finds operator overrides whose backend has been missing from service discovery on all running members for a while.
 ///
 /// A leftover drain override could otherwise apply to a new container that reuses the address. The other members'
-/// backends are known from the load reports that every release gossips.
+/// backends are known from their load reports.
 struct StaleBackendOverrideTracker {
     /// How long a backend must be missing from service discovery before its overrides are removed.
     static let gracePeriod = Duration.seconds(20)

@@ -60,7 +60,7 @@ struct AuxiliaryClusterServices: Sendable {
         await self.oidcSessions.replicator.restore()
         await self.singleActive.replicator.restore()
         await self.stickyKeys.replicator.restore()
-        await self.domains.restore()
+        await self.domains.replicator.restore()
     }
 
     var services: [any Service] {

@@ -29,7 +29,7 @@ final class MemberRPC: Sendable {
         var view: ClusterView?
         /// The members that were unready when they were last seen not draining.
         var unready: Set<MemberIdentity> = []
-        /// The sorted names of the other live members that support topics.
+        /// The sorted names of the other live members that accept queries.
         var peers: [String] = []
     }
 
@@ -49,7 +49,8 @@ final class MemberRPC: Sendable {
                 $0.metadata.isDraining ? state.unready.contains($0.identity) : !$0.metadata.isReady
             }
             (state.view, state.unready) = (view, Set(unready.map(\.identity)))
-            state.peers = Self.members(of: view, supporting: GossipProtocolVersion.firstWithQueryTopics)
+            state.peers = view.liveMembers.filter { $0.identity.name != view.localIdentity.name && $0.acceptsQueries }
+                .map(\.identity.name)
         }
     }
 
@@ -73,6 +74,9 @@ final class MemberRPC: Sendable {
         guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
         return view.liveMembers.filter { $0.identity.name != view.localIdentity.name }
     }
+
+    /// The live members that this node does not work with, which the other lists omit.
+    var outdatedMembers: [OutdatedMember] { self.state.withLockedValue { $0.view }?.outdatedMembers ?? [] }
 
     /// The other members with one of these presences, sorted by name.
     func members(_ presences: MemberPresence...) -> [ClusterView.Member] {
@@ -99,19 +103,9 @@ final class MemberRPC: Sendable {
     }
 
     /// The sorted names of the live members that can receive confidential RPC requests.
-    var membersWithEncryptedRPC: [String] { self.hasClusterKey ? self.membersSupportingRPC : [] }
+    var membersWithEncryptedRPC: [String] { self.hasClusterKey ? self.peers : [] }
 
-    private var membersSupportingRPC: [String] { self.state.withLockedValue { $0.peers } }
-
-    /// The sorted names of the other live members that have announced at least this protocol version.
-    func members(supporting version: UInt8) -> [String] {
-        self.state.withLockedValue { $0.view }.map { Self.members(of: $0, supporting: version) } ?? []
-    }
-
-    private static func members(of view: ClusterView, supporting version: UInt8) -> [String] {
-        view.liveMembers.filter { $0.identity.name != view.localIdentity.name && $0.protocolNumber ?? 0 >= version }
-            .map(\.identity.name)
-    }
+    private var peers: [String] { self.state.withLockedValue { $0.peers } }
 
     /// Returns the names of the live members that did not respond.
     func unresponsiveMembers(excluding responders: some Sequence<String>) -> [String] {
@@ -149,7 +143,7 @@ final class MemberRPC: Sendable {
         on memberNames: [String]? = nil,
         expecting responseType: Response.Type
     ) async -> [String: Response] {
-        let peers = topic.isConfidential ? self.membersWithEncryptedRPC : self.membersSupportingRPC
+        let peers = topic.isConfidential ? self.membersWithEncryptedRPC : self.peers
         let targets: Set<String> = memberNames.map { Set($0).intersection(peers) } ?? Set(peers)
         guard !targets.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
         var responses: [String: Response] = [:]

@@ -6,7 +6,6 @@ import SharedTables
 /// Replicates OIDC sessions to other members, and selects the member that refreshes each session.
 final class OIDCSessionService: Service, OIDCSessionClusterOperations {
     private static let rpcTopic = MemberRPC.Topic("refresh")
-    private static let cookieSweepInterval: Duration = .seconds(60)
 
     private struct RefreshResponse: BinaryPackable, Sendable {
         /// False if the member does not have the session's OIDC client configured.
@@ -35,14 +34,7 @@ final class OIDCSessionService: Service, OIDCSessionClusterOperations {
     func run() async throws {
         self.registry.setClusterOperations(self)
         defer { self.registry.setClusterOperations(nil) }
-        await cancelWhenGracefulShutdown {
-            await withDiscardingTaskGroup { group in
-                group.addTask { await self.replicator.run() }
-                while await Ticker.wait(every: Self.cookieSweepInterval) {
-                    self.registry.removeExpiredCookies(at: WallClock.unixMilliseconds)
-                }
-            }
-        }
+        await cancelWhenGracefulShutdown { await self.replicator.run() }
     }
 
     func replicate(_ records: [SharedTableRecord]) async {

@@ -190,9 +190,8 @@ final class PurgeService: Service {
             let view: (members: [ClusterView.Member], localName: String) = (self.rpc.allMembers, self.rpc.localNodeName)
             guard exchange(&state.view, with: view) != view else { return body(&state) }
             let members: [PurgeStateMachine.Member] = view.members.map { member in
-                let isOld: Bool = member.protocolNumber ?? .max < GossipProtocolVersion.firstWithPurges
                 let (name, epoch) = (member.identity.name, member.identity.epoch)
-                return .init(name: name, epoch: epoch, isLive: member.isLive, mayCache: member.state != .left && !isOld)
+                return .init(name: name, epoch: epoch, isLive: member.isLive, mayCache: member.state != .left)
             }
             state.machine.setMembers(members, localName: view.localName)
             return body(&state)

@@ -96,9 +96,7 @@ final class SingleActiveService: Service {
     private func withMachine<Value>(_ body: (inout ActiveStateMachine, _ now: Duration) -> Value) -> Value {
         self.machine.withLockedValue { machine in
             let now: Duration = BootClock.now
-            let others: [ActiveReport.Member] = self.rpc.liveMembers.filter { !$0.lacksSingleActive }.map {
-                .init($0.identity)
-            }
+            let others: [ActiveReport.Member] = self.rpc.liveMembers.map { .init($0.identity) }
             machine.setMembers(
                 local: ActiveReport.Member(self.rpc.localIdentity),
                 others: Set(others),
@@ -120,10 +118,7 @@ final class SingleActiveService: Service {
         let due: [ActiveStateMachine.Request] = self.withMachine {
             $0.step(inputs, now: $1, unixMilliseconds: WallClock.unixMilliseconds)
         }
-        var new: Statuses = self.machine.withLockedValue { $0.pools }
-        for member in self.rpc.liveMembers where member.lacksSingleActive {
-            for input in inputs { new[input.pool]?.disagreements[member.identity.name] = "older_member" }
-        }
+        let new: Statuses = self.machine.withLockedValue { $0.pools }
         let old: Statuses = self.statuses.withLockedValue { exchange(&$0, with: new) }
         for input in inputs {
             guard let status = new[input.pool] else { continue }
@@ -204,11 +199,4 @@ final class SingleActiveService: Service {
 
 extension ActiveReport.Member {
     fileprivate init(_ identity: MemberIdentity) { self.init(name: identity.name, epoch: identity.epoch) }
-}
-
-extension ClusterView.Member {
-    /// Whether the member has announced a protocol version without `single_active`.
-    fileprivate var lacksSingleActive: Bool {
-        self.protocolNumber ?? .max < GossipProtocolVersion.firstWithSingleActive
-    }
 }

@@ -9,7 +9,7 @@ import SharedTables
 
 /// Keeps a starting node from accepting clients and ordering certificates until it has the cluster's state.
 ///
-/// `cluster.join_timeout` bounds the wait, except that for blocklists.
+/// `cluster.join_timeout` bounds the wait, except for blocklists and while an outdated member is live.
 final class StartupStateSyncBarrier: Service {
     /// The services that hold shared state.
     struct Holders: Sendable {
@@ -90,8 +90,7 @@ final class StartupStateSyncBarrier: Service {
 
     /// Waits for the copy, applies it, and lets the node serve.
     private func finishStartup() async throws {
-        let deadline: ContinuousClock.Instant = .now + (self.settings?.joinTimeout ?? .zero)
-        try await StartupPoll.wait { self.sync?.missingState == nil || .now >= deadline }
+        let deadline: ContinuousClock.Instant = try await self.waitForCopy()
         if let missing = self.sync?.missingState { self.warnOfTimeout(missing: missing) }
         self.state.withLockedValue { $0.phase = .applying }
         for table in self.holders.tables.values { table.replica.finishStartup() }
@@ -108,6 +107,18 @@ final class StartupStateSyncBarrier: Service {
         sync.giveUp()
     }
 
+    /// Waits for the copy or its deadline, which it returns; the timeout starts again after an outdated member has gone.
+    private func waitForCopy() async throws -> ContinuousClock.Instant {
+        while true {
+            try await StartupPoll.wait { self.rpc.outdatedMembers.isEmpty }
+            let deadline: ContinuousClock.Instant = .now + (self.settings?.joinTimeout ?? .zero)
+            try await StartupPoll.wait {
+                self.sync?.missingState == nil || .now >= deadline || !self.rpc.outdatedMembers.isEmpty
+            }
+            if self.rpc.outdatedMembers.isEmpty { return deadline }
+        }
+    }
+
     private func warnOfTimeout(missing: String) {
         guard self.settings?.seedAddresses.isEmpty == false || !self.rpc.liveMembers.isEmpty else { return }
         self.logger.warning(
@@ -121,7 +132,8 @@ final class StartupStateSyncBarrier: Service {
 
     /// Names the state that startup is still waiting for, if any.
     private func missingState() -> String? {
-        switch self.state.withLockedValue({ $0.phase }) {
+        if let member = self.rpc.outdatedMembers.first { return "the cluster's state: \(member)" }
+        return switch self.state.withLockedValue({ $0.phase }) {
         case .copying: self.sync?.missingState ?? "the configuration"
         case .applying: self.holders.rollouts.isCatchingUp ? "the cluster's revision" : "the configuration"
         case .finished: self.missingBlocklists()

@@ -10,8 +10,7 @@ struct SyncStatus: BinaryPackable, Sendable, Equatable {
     var isSynced: Bool = false
     /// Whether the node has found its seeds, and gossips only on loopback.
     ///
-    /// Elsewhere the seeds prove nothing, since members that are not seeds may be running. Release 0.5.0 stops waiting
-    /// if all members set this, wherever they run.
+    /// Elsewhere the seeds prove nothing, since members that are not seeds may be running.
     var hasFoundAllSeeds: Bool = false
     /// See ``SeedSearch/hasSilentSeeds``.
     var hasSilentSeeds: Bool = false
@@ -36,6 +35,8 @@ struct StartupSyncStateMachine: Sendable {
         /// The other live members.
         var members: [ClusterView.Member]
         var seeds: SeedSearch
+        /// Whether an ``OutdatedMember`` is live, whose state this node cannot copy.
+        var hasOutdatedMembers: Bool = false
 
         /// See ``SyncStatus/hasFoundAllSeeds``.
         var hasFoundAllSeeds: Bool { self.seeds.isLoopbackOnly && self.seeds.hasFoundAll }
@@ -74,10 +75,6 @@ struct StartupSyncStateMachine: Sendable {
     private static let maxConcurrentQueries: Int = 8
     /// The time between two queries to one member, per live member.
     private static let queryIntervalPerMember: Duration = .milliseconds(20)
-    /// How much earlier than this node a member of an older release must have started for its readiness to be trusted.
-    ///
-    /// Such members also become ready when they have found only one another.
-    private static let olderReleaseMinAgeMilliseconds: UInt64 = 10_000
 
     /// Whether the node has copied the best source that it could find, and so may serve.
     private(set) var hasCopied: Bool = false
@@ -117,7 +114,7 @@ struct StartupSyncStateMachine: Sendable {
             // A new member may be the seed that was silent.
             let isOutdated: Bool = peer.status.map { $0.hasSilentSeeds && $0.membersHash != membersHash } ?? false
             guard !peer.isCopied || isOutdated && !self.wasSynced else { return false }
-            return member.hasStartupSync && !peer.isQueryRunning && peer.queriedAt.map { now - $0 >= interval } ?? true
+            return member.acceptsQueries && !peer.isQueryRunning && peer.queriedAt.map { now - $0 >= interval } ?? true
         }
         let room: Int = Self.maxConcurrentQueries - self.peers.values.count(where: \.isQueryRunning)
         let chosen: [MemberIdentity] = due.sorted { rank($0) < rank($1) }.prefix(max(0, room)).map(\.identity)
@@ -135,21 +132,15 @@ struct StartupSyncStateMachine: Sendable {
 
     /// Returns the members to copy from now, or nil to keep looking.
     func source(_ input: Input) -> Source? {
-        guard !self.isFinal else { return nil }
+        guard !self.isFinal, self.hasCopied || !input.hasOutdatedMembers else { return nil }
         let members: [ClusterView.Member] = self.uncopied(input)
         let isSearchOver: Bool = self.hasCopied || input.seeds.isOver || members.count < input.members.count
-        var synced: [MemberIdentity] = members.map(\.identity).filter { self.peers[$0]?.status?.isSynced == true }
-        if synced.isEmpty, members.allSatisfy({ !$0.hasStartupSync || self.peers[$0.identity]?.queriedAt != nil }) {
-            synced = members.filter { $0.isOlderRelease && $0.metadata.isReady }.map(\.identity).filter {
-                isSearchOver || input.seeds.hasFoundAll
-                    || $0.epoch + Self.olderReleaseMinAgeMilliseconds < input.local.epoch
-            }
-        }
+        let synced: [MemberIdentity] = members.map(\.identity).filter { self.peers[$0]?.status?.isSynced == true }
         func rank(_ member: MemberIdentity) -> (Int, UInt64) {
             (self.peers[member]?.failedCopyCount ?? 0, member.epoch)
         }
         if let best = synced.min(by: { rank($0) < rank($1) }) { return .synced(best) }
-        guard members.allSatisfy({ $0.isOlderRelease || self.peers[$0.identity]?.status != nil }),
+        guard members.allSatisfy({ self.peers[$0.identity]?.status != nil }),
             !self.hasCopied || !members.isEmpty, isSearchOver || self.hasMetEveryone(input)
         else { return nil }
         return .all(members.map(\.identity))
@@ -190,10 +181,4 @@ struct StartupSyncStateMachine: Sendable {
         return input.hasFoundAllSeeds && !input.members.isEmpty
             && input.members.allSatisfy { self.peers[$0.identity]?.status == expected }
     }
-}
-
-extension ClusterView.Member {
-    fileprivate var hasStartupSync: Bool { self.protocolNumber ?? 0 >= GossipProtocolVersion.firstWithStartupSync }
-    /// Whether the member has announced a protocol version without ``SyncStatus``.
-    fileprivate var isOlderRelease: Bool { self.protocolNumber != nil && !self.hasStartupSync }
 }

@@ -32,7 +32,7 @@ final class StartupSync: Sendable {
     init(cluster: ClusterService, rpc: MemberRPC, logger: Logger, copy: @escaping Copy) {
         (self.cluster, self.rpc, self.logger, self.copy) = (cluster, rpc, logger, copy)
         self.kinds = Set(SharedStateKind.allCases).filter { kind in
-            guard case .sync(_, let isSecret) = kind.declaration.transfer else { return false }
+            guard case .sync(let isSecret) = kind.declaration.transfer else { return false }
             return rpc.hasClusterKey || !isSecret
         }
         self.state = NIOLockedValueBox(State(missing: self.kinds))
@@ -90,7 +90,12 @@ final class StartupSync: Sendable {
     }
 
     private func input(seeds: SeedSearch) -> StartupSyncStateMachine.Input {
-        StartupSyncStateMachine.Input(local: self.rpc.localIdentity, members: self.rpc.liveMembers, seeds: seeds)
+        StartupSyncStateMachine.Input(
+            local: self.rpc.localIdentity,
+            members: self.rpc.liveMembers,
+            seeds: seeds,
+            hasOutdatedMembers: !self.rpc.outdatedMembers.isEmpty
+        )
     }
 
     private func query(_ member: MemberIdentity) async {
@@ -114,10 +119,10 @@ final class StartupSync: Sendable {
             state.source = source
             return state.missing
         }
+        let members: [String] = source.members.map(\.name)
         await withDiscardingTaskGroup { group in
             for kind in kinds {
                 group.addTask {
-                    let members: [String] = Self.holders(of: kind, in: source, among: input.members)
                     if !members.isEmpty, await !self.copy(kind, members) { return }
                     self.state.withLockedValue { _ = $0.missing.remove(kind) }
                 }
@@ -128,19 +133,6 @@ final class StartupSync: Sendable {
             state.machine.copyEnded(from: source, isComplete: state.missing.isEmpty, current)
             return state.missing.isEmpty
         }
-    }
-
-    /// Returns the members of a source that have a kind of state, or else a ready member whose release is new enough.
-    private static func holders(
-        of kind: SharedStateKind,
-        in source: StartupSyncStateMachine.Source,
-        among members: [ClusterView.Member]
-    ) -> [String] {
-        let able: [ClusterView.Member] = members.filter { $0.protocolNumber ?? 0 >= kind.minVersion }
-        let wanted: Set<MemberIdentity> = Set(source.members)
-        let holders: [ClusterView.Member] = able.filter { wanted.contains($0.identity) }
-        let substitute: ClusterView.Member? = able.filter { $0.metadata.isReady && $0.state == .alive }.randomElement()
-        return (holders.isEmpty ? [substitute].compactMap(\.self) : holders).map(\.identity.name)
     }
 
     private func logResult(_ source: StartupSyncStateMachine.Source, _ input: StartupSyncStateMachine.Input) {

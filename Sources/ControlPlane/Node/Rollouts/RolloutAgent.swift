@@ -53,7 +53,9 @@ final class RolloutAgent: Sendable {
         (self.components, self.rpc, self.instanceNumber, self.logger) = (
             components, part.rpc, part.instance ?? 1, part.logger
         )
-        self.store = components.rolloutLoader == nil ? nil : RolloutStore(of: part.configuration, node: part.name)
+        self.store =
+            components.rolloutLoader == nil
+            ? nil : RolloutStore(of: part.configuration, node: part.name, problems: part.directory.problems)
         self.bundleCache = ConfigurationBundleCache(store: self.store, rpc: part.rpc)
         let info = Node.memberMetadata(part)
         var status = RolloutNodeStatus()
@@ -140,7 +142,6 @@ final class RolloutAgent: Sendable {
         let problem: String? = monitor.update(
             missingRevision: status.servedRevision == committed ? nil : committed?.number,
             isInRollout: known.runningRollout != nil,
-            hasStorageError: status.storageError != nil,
             now: StatisticsSampler.now
         )
         self.components.readiness.revisionProblem.withLockedValue { $0 = problem }

@@ -23,7 +23,7 @@ final class RolloutService: Service {
         var status: RolloutNodeStatus?
         /// The number of rollout steps, counted from the first, whose hosts may now validate the new revision.
         ///
-        /// Nil if the sender runs an older Apus release (52edda9d) that lacks this field.
+        /// Nil in a response, and in a request that only fetches the history.
         var validatingStepCount: Int?
 
         mutating func pack(_ packer: inout BinaryPacker) {
@@ -40,10 +40,6 @@ final class RolloutService: Service {
     private let logger: Logger
     private let stateMachine: NIOLockedValueBox<RolloutStateMachine>
     private let lastReport = NIOLockedValueBox<(time: ContinuousClock.Instant, report: RolloutsDocument)?>(nil)
-    /// Whether the rollout leader runs an older release that does not report validation progress.
-    private let leaderRunsOlderRelease = NIOLockedValueBox(false)
-    /// The members whose rollout history this node has fetched at least once.
-    private let contactedMembers = NIOLockedValueBox<Set<String>>([])
     private let commandQueue = AsyncSerialQueue()
 
     private static var now: UInt64 { StatisticsSampler.now.nanoseconds / 1_000_000 }
@@ -53,9 +49,6 @@ final class RolloutService: Service {
         self.stateMachine = NIOLockedValueBox(RolloutStateMachine(host: host.hostName, history: history, now: Self.now))
         rpc.registerHandler(for: Self.rpcTopic) { (message: HistorySyncMessage) in
             let isLeading = message.leader.map { $0 < rpc.localNodeName } ?? false
-            if message.leader != nil {
-                self.leaderRunsOlderRelease.withLockedValue { $0 = message.validatingStepCount == nil }
-            }
             self.updateState {
                 $0.tryMergeHistory(message.history, isFromLeader: isLeading, now: Self.now)
                 $0.recordValidation(
@@ -137,7 +130,7 @@ final class RolloutService: Service {
 
     var isCatchingUp: Bool { self.agent.isCatchingUp }
 
-    /// Maps each live node that supports rollouts to its host.
+    /// Maps each live node that can receive rollouts to its host.
     private var hostsByLiveNode: [String: String] {
         let able = Set(self.rpc.membersWithEncryptedRPC)
         let others = self.rpc.liveMembers.filter { able.contains($0.identity.name) }.map {
@@ -154,10 +147,7 @@ final class RolloutService: Service {
             })
         else {
             self.updateState { $0.becomeFollower() }
-            if self.history.runningRollout?.startedStepCount == 0, self.leaderRunsOlderRelease.withLockedValue({ $0 }) {
-                let statuses = await self.syncHistory(with: nil)
-                self.updateState { $0.recordValidation(statuses, hostsByLiveNode: hostsByLiveNode) }
-            } else if self.agent.participatesInRollouts || self.history.latestAttempt != nil {
+            if self.agent.participatesInRollouts || self.history.latestAttempt != nil {
                 _ = await self.syncHistory(with: self.rpc.membersWithEncryptedRPC.randomElement().map { [$0] } ?? [])
             }
             return
@@ -185,21 +175,10 @@ final class RolloutService: Service {
     ///
     /// Returns each node's status, including this one's.
     private func syncHistory(with memberNames: [String]?, leader: String? = nil) async -> [String: RolloutNodeStatus] {
-        // Fetch a new member's rollout history before sending it the local one, because an older Apus release
-        // (52edda9d) would merge even an unrelated history.
-        let unknown = self.contactedMembers.withLockedValue {
-            [peers = memberNames ?? self.rpc.membersWithEncryptedRPC] in
-            Set(peers).subtracting($0)
-        }
-        if !unknown.isEmpty { _ = await self.exchangeHistories(HistorySyncMessage(), with: Array(unknown)) }
         let message = self.stateMachine.withLockedValue {
             HistorySyncMessage(history: $0.history, leader: leader, validatingStepCount: $0.validatedStepCount + 1)
         }
-        let contacted = self.contactedMembers.withLockedValue { $0 }
-        let responses = await self.exchangeHistories(
-            message,
-            with: (memberNames ?? self.rpc.membersWithEncryptedRPC).filter(contacted.contains)
-        )
+        let responses = await self.exchangeHistories(message, with: memberNames ?? self.rpc.membersWithEncryptedRPC)
         return responses.compactMapValues(\.status).merging([self.rpc.localNodeName: self.status]) { _, own in own }
     }
 
@@ -212,8 +191,6 @@ final class RolloutService: Service {
             responses.values.count { !machine.tryMergeHistory($0.history, now: Self.now) }
         }
         if unrelated > 0 { await self.resolveUnrelatedHistories() }
-        let peers = self.rpc.membersWithEncryptedRPC
-        self.contactedMembers.withLockedValue { $0 = $0.union(responses.keys).intersection(peers) }
         return responses
     }
 

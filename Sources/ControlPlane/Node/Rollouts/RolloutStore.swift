@@ -12,16 +12,19 @@ struct RolloutStore: Sendable {
     /// The names of the checkpoint file and of its backup, from which a node can recover without other members.
     static let checkpointFileNames = ["book", "book.copy"]
 
+    private typealias File = (name: String, contents: [UInt8])
+
     private let directoryPath: String
     private let settings: Configuration.Rollouts
+    private let problems: StateFileProblems?
     /// Serializes writes, because two tasks that store the same bundle use the same temporary files.
     private let writeLock = NIOLock()
 
     /// Creates the store, or returns nil if the host does not use rollouts.
-    init?(of configuration: Configuration, node name: String) {
+    init?(of configuration: Configuration, node name: String, problems: StateFileProblems? = nil) {
         guard let settings = configuration.rollouts else { return nil }
         self.directoryPath = SharedStateKind.rollouts.path(node: name, in: configuration.node.stateDirectory)
-        self.settings = settings
+        (self.settings, self.problems) = (settings, problems)
     }
 
     /// Returns the first intact checkpoint file's contents, or an empty checkpoint, along with an error message for
@@ -45,7 +48,10 @@ struct RolloutStore: Sendable {
     func write(_ checkpoint: RolloutCheckpoint, serving revision: ConfigurationRevision?)
         throws(InvalidConfigurationError)
     {
-        for name in Self.checkpointFileNames { try self.writeFile(named: name, contents: checkpoint.encodedFile) }
+        let files: [File] = Self.checkpointFileNames.map { ($0, checkpoint.encodedFile) }
+        try self.save(files, as: "\(self.directoryPath)/\(Self.checkpointFileNames[0])")
+        // A bundle that could not be stored is either no longer needed, as after a rejected rollout, or is fetched again.
+        self.problems?.record(nil, for: self.directoryPath)
         let history = checkpoint.history
         // Committed revisions stay unpacked, so that a rollback needs no disk space.
         let inUse = [revision, checkpoint.servedRevision, history.latestAttempt?.revision].compactMap(\.self)
@@ -107,15 +113,16 @@ struct RolloutStore: Sendable {
             let first = bundle.files.first,
             bundle.files.count <= ConfigurationBundle.limits.files
         else { throw InvalidConfigurationError(["error: the configuration bundle is corrupt or from a newer release"]) }
-        if !isReadOnly { try self.writeFile(named: hash, contents: packedBundle) }
+        var files: [File] = [(hash, packedBundle)]
         var localPaths: [String: String] = [:]
         for (index, file) in bundle.files.enumerated() {
             // Keep the extension, which determines the format of an error page.
             let name =
                 "\(hash).\(index).\(PercentEncoding.encode(String(file.path.suffix(20).reversed().prefix { $0 != "/" }.reversed())).suffix(100))"
-            if !isReadOnly { try self.writeFile(named: name, contents: file.bytes) }
+            files.append((name, file.bytes))
             localPaths[file.path] = "\(self.directoryPath)/\(name)"
         }
+        if !isReadOnly { try self.save(files, as: self.directoryPath) }
         return RolloutConfigurationFiles(
             mainFileName: first.path,
             localPathsByRelativePath: localPaths,
@@ -124,22 +131,29 @@ struct RolloutStore: Sendable {
         )
     }
 
-    private func writeFile(named name: String, contents: [UInt8])
+    /// Writes the files that have changed, and records the result under the path `subject`.
+    private func save(_ files: [File], as subject: String)
         throws(InvalidConfigurationError)
     {
         self.writeLock.lock()
         defer { self.writeLock.unlock() }
-        let path = "\(self.directoryPath)/\(name)"
-        if (try? FileContents(path: path, maxSize: contents.count, requiresRegularFile: true))?.bytes == contents {
-            return
+        for (name, contents) in files {
+            let path = "\(self.directoryPath)/\(name)"
+            if (try? FileContents(path: path, maxSize: contents.count, requiresRegularFile: true))?.bytes == contents {
+                continue
+            }
+            do throws(FileOperations.Failure) {
+                guard mkdir(self.directoryPath, 0o700) == 0 || errno == EEXIST else {
+                    throw FileOperations.Failure(systemCall: "mkdir", errno: errno)
+                }
+                try FileOperations.replaceAtomically(path, with: contents, isPrivate: true)
+            } catch {
+                self.problems?.record("\(path): \(error.message)", for: subject)
+                throw InvalidConfigurationError([
+                    "error: cannot write to \(self.directoryPath): \(error.message); check node.state_directory and its disk"
+                ])
+            }
         }
-        mkdir(self.directoryPath, 0o700)
-        do throws(FileOperations.Failure) {
-            try FileOperations.replaceAtomically(path, with: contents, isPrivate: true)
-        } catch {
-            throw InvalidConfigurationError([
-                "error: cannot write to \(self.directoryPath): \(error.message); check node.state_directory and its disk"
-            ])
-        }
+        self.problems?.record(nil, for: subject)
     }
 }

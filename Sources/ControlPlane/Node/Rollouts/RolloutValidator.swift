@@ -201,9 +201,10 @@ struct RolloutValidator: Sendable {
                 + files.localPathsByRelativePath.keys.filter({ $0.hasSuffix("ml") }).sorted()
             {
                 guard let path = files.localPathsByRelativePath[name],
-                    let file = try? FileContents(path: path, maxSize: Configuration.maxFileBytes)
+                    let file = try? FileContents(path: path, maxSize: Configuration.maxFileBytes),
+                    let contents = TextFile(file.bytes)
                 else { continue }
-                let lines = YAMLDocument.lenientlyDecodedText(of: file.bytes).components(separatedByASCII: "\n")
+                let lines = contents.lossyText.components(separatedByASCII: "\n")
                 if let index = lines.firstIndex(where: { $0.prefix { $0 != "#" }.contains(text) }) {
                     return "\(name):\(index + 1): "
                 }

@@ -18,7 +18,7 @@ package struct PurgeStateMachine: Sendable {
         let name: String
         let epoch: UInt64
         let isLive: Bool
-        /// False if the member has left, or runs a release without a cache.
+        /// False if the member has left.
         let mayCache: Bool
 
         package init(name: String, epoch: UInt64, isLive: Bool, mayCache: Bool) {

@@ -16,7 +16,7 @@ package enum StickyCookieBackendTag {
 
     /// Returns the backend token from a cookie value's sticky session tag; nil if the value is untagged.
     ///
-    /// In a quoted value the tag is inside the quotes; earlier releases put it before them.
+    /// In a quoted value the tag is inside the quotes; a cookie that a browser has stored may also have it before them.
     package static func backendToken(inCookieValue value: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         let start = value.first == Octet.quote ? 1 : 0
         let tag = value.dropFirst(start).prefix(length)

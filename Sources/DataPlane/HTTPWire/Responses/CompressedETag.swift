@@ -55,8 +55,7 @@ package enum CompressedETag {
         }
         guard !members.contains(Array(backendETag)) else { return nil }
         let names = ContentCoding.allCases.map { self.make(from: backendETag, coding: $0) }
-        // Also match weak variants: earlier Apus releases, like other proxies, weakened the ETags of compressed
-        // responses.
+        // Also match weak variants: other proxies weaken the ETags of compressed responses.
         let all = names + (names + [Array(backendETag)]).map { Array("W/".utf8) + $0 }
         return all.first { members.contains($0) }
     }

@@ -52,18 +52,19 @@ struct QUICCertificateCache {
     private var certificatesByIndex: [Int: QUICIdentity] = [:]
     /// The converted on-demand certificates, by SNI name.
     private var onDemand: GenerationalCache<String, (source: DomainCertificate, identity: QUICIdentity?)> =
-        GenerationalCache(capacity: 256)
+        GenerationalCache(capacity: 0)
 
     /// Returns the certificate for an SNI name, or nil if the name is rejected.
     mutating func certificateAndKey(for serverName: String?, of tls: ListenerTLS) -> QUICIdentity? {
         let snapshot = tls.snapshot
         guard !snapshot.rejectsServerName(serverName) else { return nil }
-        if let serverName, let certificate = snapshot.domains?.certificate(for: serverName) {
+        if let serverName, let domains = snapshot.domains, let certificate = domains.certificate(for: serverName) {
             if let cached = self.onDemand.value(for: serverName), cached.source === certificate {
                 return cached.identity
             }
             let (chain, key) = certificate.encoded
             let identity: QUICIdentity? = QUICIdentity(chain: chain, key: key)
+            self.onDemand.capacity = domains.parsedCapacity / 16
             self.onDemand.insert((certificate, identity), for: serverName)
             return identity
         }
