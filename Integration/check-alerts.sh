@@ -111,7 +111,7 @@ expect_alert() {
 }
 
 expect "a lost quorum and two active backends are critical" promtool test rules "$SUPPORT/cluster-alerts.yaml"
-expect "drains, quiet sites and nodes of 0.5.0 raise the right alerts" promtool test rules "$SUPPORT/verdict-alerts.yaml"
+expect "drains and quiet sites raise the right alerts" promtool test rules "$SUPPORT/verdict-alerts.yaml"
 
 BACKEND_LINES='location = /broken { return 500; } location = /slow { limit_rate 10; } location = /role { return 200; }'
 start_backend steady

@@ -36,7 +36,7 @@ listeners:
     address: "127.0.0.1:0"
     trusted_proxies: [$CDN]
     ban:
-      - {counts: [refusals, failed_sign_ins], count: 6, within: 1m, for: 8s}
+      - {counts: [refusals, failed_logins], count: 6, within: 1m, for: 8s}
       - {paths: [/.env], for: 1h}
       - {lists: ["$WORK/drop.txt", "http://127.0.0.1:$BACKEND/list.txt"], except: [127.0.9.0/24]}
     routes:
@@ -181,8 +181,8 @@ is_counted() {
 
 check_page() {
     start_driver
-    start page "$APUS" page --no-browser --admin "unix:$WORK/a.sock"
-    wait_until 5 grep --quiet ^http: "$WORK/page.log" || die "apus page prints no link"
+    start page "$APUS" dashboard --no-browser --admin "unix:$WORK/a.sock"
+    wait_until 5 grep --quiet ^http: "$WORK/page.log" || die "apus dashboard prints no link"
     run_checks clients python3 -B "$SUPPORT/clients_page.py" "$DRIVER" "$WORK" "$(cat "$WORK/page.log")" "http://127.0.0.1:${ADMIN[a]}/" "${WEB[c]}"
 }
 

@@ -6,7 +6,6 @@
 #
 #   APUS               the program to check; default: built from this repository
 #   APUS_DEB           its package; default: built from APUS
-#   APUS_RELEASED      the revisions to upgrade from, ending with the previous release; default: the first and the last release
 #   APUS_OLD           the program of the previous release; default: built from this repository's history
 #   APUS_GATEWAY_API   a checkout of Gateway API, without which its step fails; see Integration/check-gateways.sh
 set -euo pipefail
@@ -19,9 +18,6 @@ for name in APUS APUS_DEB APUS_OLD APUS_GATEWAY_API; do
     if [[ -n ${!name:-} ]]; then export "$name=$(realpath --canonicalize-missing "${!name}")"; fi
 done
 cd "$APUS_ROOT"
-
-APUS_RELEASED=${APUS_RELEASED:-a74541a $PREVIOUS_RELEASE}
-PREVIOUS=${APUS_RELEASED##* }
 
 simulate_clusters() {
     APUS_SIMULATION_SEEDS=10000 Integration/simulate.sh --filter '^Simulation\.' --skip DrawnScenarioTests
@@ -89,7 +85,6 @@ with_package() {
 }
 
 each_step() {
-    local revision
     "$1" fuzzing random-tests step env APUS_SIMULATE=1 APUS_LONG_SECONDS=600 Integration/test.sh
     "$1" fuzzing fuzzers step Integration/fuzz.sh
     "$1" fuzzing,release fuzz-seeds step run_fuzz_seeds
@@ -124,6 +119,7 @@ each_step() {
     "$1" faults,release random-faults step Integration/checks/faults/check.sh
     "$1" faults,release joining step Integration/checks/joining/check.sh
     "$1" faults,release databases step Integration/checks/databases/check.sh
+    "$1" faults,release power-loss step Integration/checks/power-loss/check.sh
     "$1" services acme step Integration/check-certificates.sh caddy vault updates
     "$1" services glewlwyd step Integration/checks/glewlwyd/check.sh
     "$1" services deploys step Integration/checks/deploys/check.sh
@@ -136,12 +132,8 @@ each_step() {
     "$1" services imports step compare_imports
     "$1" services gateways step Integration/check-gateways.sh
     "$1" build package-build needed_step build_package
-    for revision in ${APUS_RELEASED%"$PREVIOUS"}; do
-        "$1" upgrades "upgrade-$revision" step env --unset=APUS_OLD Integration/check-upgrade.sh "$revision"
-        "$1" upgrades "package-upgrade-$revision" step with_package env --unset=APUS_OLD Packaging/check-upgrade.sh "$revision"
-    done
-    "$1" upgrades,release upgrade step Integration/check-upgrade.sh "$PREVIOUS"
-    "$1" upgrades,release package-upgrade step with_package Packaging/check-upgrade.sh "$PREVIOUS"
+    "$1" upgrades,release upgrade step Integration/check-upgrade.sh "$PREVIOUS_RELEASE"
+    "$1" upgrades,release package-upgrade step with_package Packaging/check-upgrade.sh "$PREVIOUS_RELEASE"
     "$1" packages repository step with_package Packaging/check-repository.sh
     "$1" packages http3 step with_package Packaging/check-http3.sh
     "$1" packages,release debian-12 step with_package Packaging/check-install.sh

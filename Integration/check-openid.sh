@@ -67,7 +67,7 @@ listeners:
       ca: "$WORK/tls.pem"
       client_id: apus
       client_secret: "\${file:$WORK/client.secret}"
-      signed_out: "$SITE_ORIGIN/bye"
+      post_logout_url: "$SITE_ORIGIN/bye"
       allow: {groups: [ops], domains: [example.com]}
       claim_headers: {x-user: email, x-groups: groups}
     routes:

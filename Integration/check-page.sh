@@ -169,11 +169,11 @@ start_recorded_pages() {
     done
 }
 
-# `apus page` prints a single-use link to the dashboard of a node that listens on a Unix socket.
+# `apus dashboard` prints a single-use link to the dashboard of a node that listens on a Unix socket.
 check_link() {
     local link base cookie
-    start page "$APUS" page --no-browser --admin "unix:$WORK/b.sock"
-    wait_until 5 grep --quiet ^http: "$WORK/page.log" || die "apus page prints no link"
+    start page "$APUS" dashboard --no-browser --admin "unix:$WORK/b.sock"
+    wait_until 5 grep --quiet ^http: "$WORK/page.log" || die "apus dashboard prints no link"
     link=$(cat "$WORK/page.log") base=${link%\?*} cookie=$WORK/cookies
     expect_status "the dashboard denies access without the link" 403 "$base"
     expect_status "the link grants access" 200 --cookie-jar "$cookie" "$link"

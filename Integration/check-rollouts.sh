@@ -19,7 +19,7 @@ source "$SUPPORT/cluster.sh"
 
 declare -A PID GOSSIP ADMIN WEB SPARE
 SITE=$WORK/site
-TAKES_PART="rollout: {folder: \"$WORK/shared\", token_file: \"$WORK/rollout.token\"}"
+TAKES_PART="rollout: {directory: \"$WORK/shared\", token_file: \"$WORK/rollout.token\"}"
 
 # Starts a node without waiting for it; LINE replaces its `rollout` section. start_host NAME [LINE]
 start_host() {
@@ -104,7 +104,7 @@ all_understand() {
     local name
     for name in a b c d; do
         roll "$name" list
-        ! matches "$SAID" 'require a newer release|no response|status [^0]' || return 1
+        ! matches "$SAID" 'no response|status [^0]' || return 1
     done
 }
 

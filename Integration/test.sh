@@ -23,6 +23,8 @@ if (($# > 0)) || [[ -n ${APUS_ONLY:-} ]]; then
 fi
 
 FAILED=()
+# The command through which run_tests starts the tests, if any.
+LAUNCHER=()
 
 # Runs some of the built tests directly, because `swift test` would spend ten seconds planning the build again. A failure does not stop
 # the script. A run that hangs is killed and counts as failed.
@@ -30,7 +32,7 @@ FAILED=()
 run_tests() {
     log "running the tests: $1"
     # timeout starts a process group, which Ctrl-C does not reach. The script waits in the foreground, so that its trap can stop the group.
-    timeout 1200 "$TESTS" --testing-library swift-testing "${@:2}" 2>&1 | tee --append "$SEEN" &
+    timeout 1200 "${LAUNCHER[@]}" "$TESTS" --testing-library swift-testing "${@:2}" 2>&1 | tee --append "$SEEN" &
     wait "$!" || FAILED+=("$1")
 }
 
@@ -47,6 +49,14 @@ WITHOUT_SOCKETS=$!
 trap 'kill $(jobs -p) 2>/dev/null || true; rm -f "$OUTPUT" "$SEEN"' EXIT
 run_tests "clusters" --filter '^ClusterTests\.' --experimental-maximum-parallelization-width 8
 run_tests "nodes and other tests with sockets" --filter "$SOCKETS" --experimental-maximum-parallelization-width 32
+# The packaged service may not make memory executable, so PCRE2 uses its interpreter there. 65 is PR_SET_MDWE, new in Linux 6.3.
+DENY_JIT='import ctypes, os, sys; sys.exit(1) if ctypes.CDLL(None).prctl(65, 1, 0, 0, 0) else os.execvp(sys.argv[1], sys.argv[1:])'
+if python3 -c "$DENY_JIT" true; then
+    LAUNCHER=(python3 -c "$DENY_JIT")
+    run_tests "routing without PCRE2's JIT" --filter '^RoutingTests\.'
+else
+    log "skipping the routing tests without PCRE2's JIT, which need Python and Linux 6.3"
+fi
 log "the tests without sockets"
 wait "$WITHOUT_SOCKETS" || FAILED+=("tests without sockets")
 cat "$OUTPUT"

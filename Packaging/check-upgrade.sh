@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Installs the package of an earlier revision on a systemd host, then upgrades it to this revision under load. The configuration,
+# Installs the package of the previous release on a systemd host, then upgrades it to this revision under load. The configuration,
 # overrides, bans, rollouts and connections must survive. The packaged binary must also read the certificates, OIDC sessions and other
 # state that earlier releases recorded. Prints one line per check. Needs root.
 #
 #   Packaging/check-upgrade.sh REVISION [DEB]
 #
-# REVISION   any git revision, such as a74541a
+# REVISION   the git revision of the previous release
 # DEB        the package to upgrade to; default: Packaging/build-deb.sh builds one
 # APUS_OLD   the program of REVISION; default: built in .build-revisions, and kept there
 #
@@ -131,23 +131,15 @@ start_backends_there
 
 expect "the package of $REVISION installs" on apt-get install --yes "/srv/${OLD##*/}"
 on sed -i 's/^\( *\)- 127\.0\.0\.1:8000$/&\n\1- 127.0.0.1:8001   # an edit/' /etc/apus/apus.yaml
-HAS_ROLLOUTS=''
-if [[ $("$APUS_OLD" help) == *$'\n  rollout '* ]]; then
-    HAS_ROLLOUTS=yes
-    on sh -c 'echo "rollout: true" >>/etc/apus/apus.yaml'
-else
-    echo "skipped bans, rollouts and cluster-wide queries: $REVISION predates them"
-fi
+on sh -c 'echo "rollout: true" >>/etc/apus/apus.yaml'
 on systemctl --quiet enable --now apus@1 apus@2
 expect "two instances serve from two backends" wait_until 30 both_serve
 expect "one backend is drained" on apus drain web/127.0.0.1:8001 --admin unix:/run/apus/admin.sock
 expect "  and gets no requests" wait_until 10 only_first_serves
-if [[ -n $HAS_ROLLOUTS ]]; then
-    on ip address add "$BANNED/32" dev lo
-    for note in first second; do expect "the $note rollout completes" roll_out "$note"; done
-    expect "a client is banned" on apus ban "$BANNED" --for 1h --reason scraping
-    check_shared_state "before the upgrade"
-fi
+on ip address add "$BANNED/32" dev lo
+for note in first second; do expect "the $note rollout completes" roll_out "$note"; done
+expect "a client is banned" on apus ban "$BANNED" --for 1h --reason scraping
+check_shared_state "before the upgrade"
 BEFORE=$(on sha256sum /etc/apus/apus.yaml /etc/apus/cluster.key)
 OLD_PROGRAM=$(programs)
 
@@ -163,7 +155,7 @@ expect "both instances run the new binary" \
 expect "configuration and key are unchanged" test "$BEFORE" = "$(on sha256sum /etc/apus/apus.yaml /etc/apus/cluster.key)"
 expect "the configuration is valid" on runuser --user=apus -- apus check
 expect "the override still applies" test "$(answers_of)" = 8000
-expect "  and is listed" on sh -c 'apus decisions | grep "127.0.0.1:8001"'
+expect "  and is listed" on sh -c 'apus overrides | grep "127.0.0.1:8001"'
 whole() {
     [[ $(on sh -c 'sha256sum /srv/www/large /srv/large-* | cut -d " " -f 1 | sort | uniq --count' | xargs | cut -d ' ' -f 1) == $((DOWNLOADS + 1)) ]]
 }
@@ -173,17 +165,15 @@ FAILURES=$(on journalctl --unit=visitor --output=cat | grep --count '^failed' ||
 expect "no request fails during the upgrade ($FAILURES failed)" test "$FAILURES" = 0
 expect "the override can be removed" on apus undrain web/127.0.0.1:8001
 expect "  and both backends serve" wait_until 10 both_serve
-if [[ -n $HAS_ROLLOUTS ]]; then
-    check_shared_state "after the upgrade"
-    # With both stopped, the state can only come from the files.
-    on systemctl stop apus@1 apus@2
-    on systemctl start apus@1 apus@2
-    check_shared_state "after a full restart"
-    expect "the last rollout can be reverted" on apus rollout back
-    expect "  and the first one is served" wait_until 10 both_respond 127.0.0.1 '^first 200$'
-    expect "the ban can be lifted" on apus unban "$BANNED"
-    expect "  and the client is served" wait_until 10 both_respond "$BANNED" '^first 200$'
-fi
+check_shared_state "after the upgrade"
+# With both stopped, the state can only come from the files.
+on systemctl stop apus@1 apus@2
+on systemctl start apus@1 apus@2
+check_shared_state "after a full restart"
+expect "the last rollout can be reverted" on apus rollout back
+expect "  and the first one is served" wait_until 10 both_respond 127.0.0.1 '^first 200$'
+expect "the ban can be lifted" on apus unban "$BANNED"
+expect "  and the client is served" wait_until 10 both_respond "$BANNED" '^first 200$'
 log "state stored by earlier releases"
 dpkg-deb --extract "$DEB" "$WORK/unpacked"
 APUS=$WORK/unpacked/usr/bin/apus "$APUS_ROOT/Integration/checks/stored-state/check.sh" || fail "the stored-state check passes"

@@ -37,7 +37,7 @@ write_certified() {
     mkdir -p "$WORK/state-$name"
     cat >"$WORK/$name.yaml" <<YAML
 node: {name: $name, threads: 1, state_directory: "$WORK/state-$name"}
-certificates: {email: ops@apus.test, authority: {url: "$AUTHORITY", ca: "$AUTHORITY_CA"}$CERTIFICATE_LINES}
+certificates: {email: ops@apus.test, acme_server: {url: "$AUTHORITY", ca: "$AUTHORITY_CA"}$CERTIFICATE_LINES}
 listeners:
   plain: {address: "${HOST_OF[$name]:-127.0.0.1}:${PLAIN[$name]}", routes: [{redirect: {scheme: https}}]}
   web:

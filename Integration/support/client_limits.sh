@@ -41,8 +41,8 @@ check_clients() {
     wait_until 10 test -s "$WORK/held.log"
     expect "while it has 12 at one node, the other lets in 8" wait_until 5 has_places b 8
     got=$(curl --no-progress-meter --parallel --parallel-immediate --output /dev/null --write-out '%{http_code}\n' \
-        "http://${ADDRESS_OF[b]}/?[1-30]" | sort | uniq --count | xargs)
-    expect "of 30 requests at once some are answered 429: $got" matches "$got" '200 .*429'
+        "http://${ADDRESS_OF[b]}/?[1-50]" | sort | uniq --count | xargs)
+    expect "of 50 requests at once some get 429: $got" matches "$got" '200 .*429'
     kill_group "${PID[a]}"
     expect "a node that is killed takes its counts with it" wait_until 15 has_places b "$CLIENT_LIMIT"
     stop_all

@@ -68,10 +68,9 @@ def labels_in_manual(text):
 
 
 def families(text):
-    """Returns the metrics' names as OpenMetrics reads them, and the old names that are kept for compatibility."""
-    former = set(re.findall(r"^# HELP (\S+) Old name of ", text, re.MULTILINE))
-    kinds = [pair for pair in re.findall(r"^# TYPE (\S+) (\S+)$", text, re.MULTILINE) if pair[0] not in former]
-    return [name.removesuffix("_total") if kind == "counter" else name for name, kind in kinds], former
+    """Returns the metrics' names as OpenMetrics reads them."""
+    kinds = re.findall(r"^# TYPE (\S+) (\S+)$", text, re.MULTILINE)
+    return [name.removesuffix("_total") if kind == "counter" else name for name, kind in kinds]
 
 
 def main(prometheus, folder, metrics, manual):
@@ -84,10 +83,10 @@ def main(prometheus, folder, metrics, manual):
 
     with urllib.request.urlopen(f"http://{metrics}/metrics", timeout=10) as answer:
         text = answer.read().decode()
-    names, former = families(text)
+    names = families(text)
     expect("no two metrics have one name in OpenMetrics", len(names) == len(set(names)))
     told, documented = labels_by_metric(text), labels_in_manual(pathlib.Path(manual).read_text())
-    wrong = sorted(name for name in told if name not in former and not told[name] <= documented.get(name, {None}))
+    wrong = sorted(name for name in told if not told[name] <= documented.get(name, {None}))
     expect(f"the manual has each metric with its labels {wrong or ''}", not wrong)
 
     open_queries = [*board_queries(pathlib.Path(folder) / "grafana.json"), *alert_queries(prometheus)]

@@ -136,7 +136,7 @@ check_manual() {
     mkdir -p "$WORK/state-manual"
     {
         sed '/^```yaml/,/^```/!d; /^```yaml/d; /^```/q' "$APUS_ROOT/docs/https.md" | sed "/^\`\`\`/d
-            s|^certificates: .*|certificates: {authority: {url: \"$AUTHORITY\", ca: \"$AUTHORITY_CA\"}}|"
+            s|^certificates: .*|certificates: {acme_server: {url: \"$AUTHORITY\", ca: \"$AUTHORITY_CA\"}}|"
         echo "node: {name: manual, state_directory: \"$WORK/state-manual\"}"
         echo "admin: {address: \"unix:$WORK/manual.sock\"}"
     } >"$WORK/manual.yaml"

@@ -186,7 +186,7 @@ def ordered_names(trial, count):
     names = several(count, lambda number: f"n{number}.test")
     trial.listeners.append(f'secure: {{address: "127.0.0.1:0", pool: a, tls: {{auto: [{names}]}}}}')
     # Nobody is there: the names stay without certificates, and the node serves all else.
-    trial.top.append('certificates: {authority: {url: "https://127.0.0.1:1/directory"}}')
+    trial.top.append('certificates: {acme_server: {url: "https://127.0.0.1:1/directory"}}')
 
 
 def stored_names(trial, count, state):

@@ -30,7 +30,7 @@ check_streams() {
     expect "openssl sees the backend's own certificate" wait_until 5 shows_certificate "${port##*:}" streams
     check_stream_transfers "http://$(listener_address node-streams web)"
     check_idle_streams "$(listener_address node-streams redis)"
-    got=$(admin node-streams /metrics | grep --count '^apus_stream_connections_total{' || true)
+    got=$(admin node-streams /metrics | grep --count '^apus_stream_begun_total{' || true)
     expect "each of the backends is in the metrics ($got)" test "$got" = 6
     terminate "$NODE" 25
     expect "it ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0

@@ -5,7 +5,7 @@ usage: watch_views.py REPORT_FILE RESTARTING_FILE ADMIN_SOCKET...
 The sockets are named NAME.sock after their nodes. What counts are members with their states, and of each backend its state, its
 weight and what operators decided; for backends of the pool `held`, whose requests last, the cluster's count in flight as well.
 While RESTARTING_FILE exists it holds the name of a node that restarts: that node is not asked, and what others say of it is left
-out. So is the pool `grown`, to which an operator adds a backend that earlier releases cannot know. Runs until SIGTERM; then
+out. So is the pool `grown`, to which an operator adds a backend. Runs until SIGTERM; then
 REPORT_FILE gets a JSON object: how often all nodes were asked, how often they differed, the longest time in ms for which they
 did, and what differed then.
 """

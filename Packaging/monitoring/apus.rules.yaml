@@ -1,7 +1,6 @@
 # Prometheus alerts for Apus. List this file under `rule_files`, and scrape each node's /metrics.
 #
-# Alerts about a state use the node's verdict, as `apus status` does. Nodes of 0.5.0 and earlier, which have no
-# apus_readiness_problem, are judged by their other metrics.
+# Alerts about a state use the node's verdict, as `apus status` does.
 groups:
   - name: apus
     rules:
@@ -27,12 +26,7 @@ groups:
           summary: "{{ $labels.instance }} crashed or was killed, and has restarted"
           description: "Its standard error or the kernel log has the cause. The alert lasts for up to an hour."
       - alert: ApusPoolDown
-        # The second operand finds the pools of older nodes that have no backends, or no usable ones.
-        expr: >-
-          max by (instance, pool) (apus_problems{kind="pool_down"}) > 0
-          or (sum by (instance, pool) (apus_pool_waiting unless on (instance, pool) apus_backend_up)
-          or sum by (instance, pool) (apus_backend_up * (apus_backend_weight > bool 0)) == 0)
-          unless on (instance) apus_readiness_problem
+        expr: max by (instance, pool) (apus_problems{kind="pool_down"}) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -82,9 +76,7 @@ groups:
           summary: "{{ $labels.instance }} rejects at least 5% of its clients ({{ $labels.kind }})"
           description: "`apus status` names the limit or the error."
       - alert: ApusSlow
-        expr: >-
-          histogram_quantile(0.99, sum by (pool, le) (rate(apus_response_head_seconds_bucket[5m])
-          or rate(apus_request_duration_seconds_bucket[5m]) unless on (instance) max_over_time(apus_readiness_problem[5m]))) > 5
+        expr: histogram_quantile(0.99, sum by (pool, le) (rate(apus_response_head_seconds_bucket[5m]))) > 5
         for: 10m
         labels: {severity: warning}
         annotations:

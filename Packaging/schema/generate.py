@@ -20,8 +20,6 @@ from probe import Location, Parser, expectation
 HERE = pathlib.Path(__file__).resolve().parent
 OUTPUT = HERE / "apus.schema.json"
 DECLARATIONS = json.loads((HERE / "keys.json").read_text())
-LEGACY_SOURCE = HERE / "../../Sources/ControlPlane/Configuration/Reading/LegacyConfigurationNames.swift"
-LEGACY_NAMES = re.findall(r'"(\w+)": "(\w+)"', LEGACY_SOURCE.read_text())
 
 # Neither a key nor a keyword; in capitals, it is valid wherever any name is, even as an HTTP method.
 UNKNOWN = "ZZZZQQQQ"
@@ -227,10 +225,8 @@ class Renderer:
 
     def mapping(self, shape: Shape, prefix: str, free_keys: str = "^<<$") -> Schema:
         properties = {key: self.value(child, prefix + key) for key, child in shape.keys.items()}
-        # As patterns, older names are valid but editors do not offer them.
-        patterns = {free_keys: {}, **{f"^{old}$": properties[new] for old, new in LEGACY_NAMES if new in properties}}
         others = self.value(shape.entry, f"{prefix}NAME") if shape.entry else False
-        return {"type": "object", "properties": properties, "patternProperties": patterns, "additionalProperties": others}
+        return {"type": "object", "properties": properties, "patternProperties": {free_keys: {}}, "additionalProperties": others}
 
     def value(self, shape: Shape, name: str) -> Schema:
         options: list[Schema] = []

@@ -47,7 +47,7 @@ import Testing
 
     @Test func everyKeyLoads() throws {
         let section = """
-            {authority: {url: "https://ca.example/dir", ca: /ca.pem}, account: {key_id: k, hmac_file: /key},
+            {acme_server: {url: "https://ca.example/dir", ca: /ca.pem}, account: {key_id: k, hmac_file: /key},
              dns: {exec: {present: /a, cleanup: /b}, wait: 5s}, profile: shortlived, chain: ISRG Root X1}
             """
         let read = try #require(try load(yaml("{auto: ['*.a.example']}", section)).acme)
@@ -78,9 +78,9 @@ import Testing
         ("{auto: [localhost]}", "{}", "must be a host name such as www.example.com"),
         ("{auto: [127.0.0.1]}", "{}", "must be a host name such as www.example.com"),
         ("auto", "{email: me}", "must be an email address"),
-        ("auto", "{authority: letsencrypt-stagin}", "letsencrypt-staging"),
-        ("auto", "{authority: zerossl}", "zerossl needs account"),
-        ("auto", "{authority: {url: 'http://ca.example'}}", "must be a URL that begins with https://"),
+        ("auto", "{acme_server: letsencrypt-stagin}", "letsencrypt-staging"),
+        ("auto", "{acme_server: zerossl}", "zerossl needs account"),
+        ("auto", "{acme_server: {url: 'http://ca.example'}}", "must be a URL that begins with https://"),
         ("auto", "{challenge: http}", "http-01"),
         ("auto", "{profile: ''}", "must be an ACME profile name"),
         ("auto", "{challenge: http-01, dns: {exec: /hook}}", "are mutually exclusive"),

@@ -89,7 +89,7 @@ struct AccessSettingsTests {
             ("jwt: {issuer: a}", "the JWKS file that verifies tokens"),
             ("jwt: {jwks_file: /a, jwks_url: \"https://a/b\"}", "are mutually exclusive; keep one"),
             ("jwt: {jwks_url: a.example/keys}", "must be a URL such as"),
-            ("forward_auth: {pool: api, sign_in: /a, login_url: /b}", "is an older name for login_url"),
+            ("forward_auth: {pool: api, sign_in: /a, login_url: /b}", "is now 'login_url', which is also set"),
             ("forward_auth: {pool: api, login_for: people}", "must be browsers, all or none"),
             ("forward_auth: {pool: api, return_to: url}", "has no effect without 'login_url'"),
             ("jwt: {jwks_file: /a, query: \"\"}", "must be the name of a parameter"),

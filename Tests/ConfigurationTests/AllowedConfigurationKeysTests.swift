@@ -27,10 +27,10 @@ import Testing
 
     @Test(
         "a rollout can use all released keys of its sections",
-        arguments: ["web", "layer4", "acme", "added", "databases", "queues", "caches", "conditions"]
+        arguments: ["web", "layer4", "acme", "added", "databases", "queues", "caches", "conditions", "scripts"]
     )
     func releasedKeysStayOpen(name: String) throws {
-        let yaml = try #require(Release.allCases.last).text(of: "configurations/\(name).yaml")
+        let yaml = try Release.previous.text(of: "configurations/\(name).yaml")
         let report = ValidationReport(file: name)
         report.beginRolloutFiles(
             RolloutConfigurationFiles(

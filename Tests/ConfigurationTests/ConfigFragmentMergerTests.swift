@@ -310,7 +310,7 @@ import Testing
             let yaml = """
                 listeners: {web: {address: "0.0.0.0:443", tls: \(tls)}}
                 docker: {listener: web}
-                certificates: {authority: letsencrypt}
+                certificates: {acme_server: letsencrypt}
                 """
             let file = try load(yaml)
             #expect(file.listeners[0].tls?.acmeNames == (names.count > 1 ? [] : names))

@@ -1,3 +1,4 @@
+import Base
 import TestSupport
 import Testing
 
@@ -45,7 +46,7 @@ import Testing
             let bytes = Self.file(&generator)
             let part = generator.mutated("pools: {web: {backends: [10.0.0.1:80]}}\n", pieces: Self.pieces)
             let texts = [
-                "apus.yaml": (try? YAMLSourceText.decoded(bytes)) ?? String(decoding: bytes, as: UTF8.self),
+                "apus.yaml": TextFile.decode(bytes) ?? String(decoding: bytes, as: UTF8.self),
                 "part.yaml": part,
             ]
             let host = FakeHost(files: ["part.yaml": part, "secret": "x\n"], variables: ["A": "a"])

@@ -34,8 +34,8 @@ extension ErrorMessageTests {
             "listeners.web.routes[0].files: must be the absolute path of a directory, got www"
         ),
         ErrorCase(
-            Sample.routes("- files: {folder: /srv, try: [index.html]}"),
-            "8:37",
+            Sample.routes("- files: {directory: /srv, try: [index.html]}"),
+            "8:40",
             """
             listeners.web.routes[0].files.try[0]: must be a path below the directory such as ${path}, ${path}.html or \
             /index.html, got index.html

@@ -36,6 +36,43 @@ import Testing
         )
     }
 
+    /// A former name, its current name, and a configuration that has `NAME` on its second line.
+    private static let renamed: [(String, String, String)] = [
+        ("authority", "acme_server", "certificates:\n  NAME: letsencrypt\nlisteners: {a: {address: ':80', pool: own}}"),
+        ("failed_sign_ins", "failed_logins", listener("pool: own, ban: {counts: [NAME]}")),
+        ("folder", "directory", listener("routes: [{files: {NAME: /etc/apus/shared/www}}]")),
+        ("header_fields", "header_count", listener("pool: own, limits: {NAME: 50}")),
+        ("sign_in", "login_url", listener("pool: own, forward_auth: {pool: own, NAME: /in}")),
+        ("sign_in_for", "login_for", listener("pool: own, forward_auth: {pool: own, login_url: /in, NAME: all}")),
+        (
+            "signed_out", "post_logout_url",
+            listener("pool: own, openid: {issuer: 'https://a.example', client_id: a, NAME: 'https://a.example/bye'}")
+        ),
+        ("trusted_fields", "trusted_headers", listener("pool: own, trusted_proxies: 10.0.0.1, NAME: x-real-ip")),
+    ]
+
+    private static func listener(_ keys: String) -> String { "listeners:\n  a: {address: ':80', \(keys)}" }
+
+    @Test("a former name is an error with its file, line and current name", arguments: renamed, [true, false])
+    func formerNameIsRejected(row: (old: String, new: String, yaml: String), isLocal: Bool) throws {
+        let yaml = row.yaml.replacing("NAME", with: row.old)
+        let failure = try #require(throws: ConfigurationErrors.self) {
+            // A stored rollout does not excuse the local file.
+            try isLocal
+                ? load(["site.yaml": "pools: {b: {backends: ['b:1']}}"], own: "\(yaml)\n\(Self.own)", isProposed: false)
+                : load(["site.yaml": yaml])
+        }
+        #expect(failure.errors.map(\.message) == ["'\(row.old)' is now '\(row.new)'; rename it"])
+        #expect(failure.errors.first?.description.contains(isLocal ? "apus.yaml:2:" : "site.yaml:2:") == true)
+    }
+
+    @Test("a former name keeps its meaning in a stored rollout", arguments: renamed)
+    func formerNameLoadsWhenStored(row: (old: String, new: String, yaml: String)) throws {
+        let stored = try load(["site.yaml": row.yaml.replacing("NAME", with: row.old)], isProposed: false)
+        let current = try load(["site.yaml": row.yaml.replacing("NAME", with: row.new)])
+        #expect(ValueSnapshot.lines(of: stored, at: "") == ValueSnapshot.lines(of: current, at: ""))
+    }
+
     @Test func patternCannotMatchTheParentDirectory() {
         let files = RolloutConfigurationFiles(
             mainFileName: "a",
@@ -103,7 +140,7 @@ import Testing
             ("pool: own", "pools: {p: {backends: {file: /etc/passwd}}}", "below /etc/apus/shared"),
             ("pool: own", "include: [/etc/apus/cluster.key]", "below /etc/apus/shared"),
             ("pool: own", "admin: {address: \"0.0.0.0:9901\"}", "own file"),
-            ("pool: own", "rollout: {folder: /}", "own file"),
+            ("pool: own", "rollout: {directory: /}", "own file"),
             ("pool: own", "pools: {p: {backends: ['127.0.0.1:9901']}}", "admin API"),
             ("pool: own", "pools: {p: {backends: ['LocalHost.:9901']}}", "admin API"),
             ("pool: own", "log: {access: /etc/cron.d/x}", "own file"),

@@ -63,7 +63,7 @@ import Testing
             try KubernetesFixture(
                 ", exclusive_hosts: \(hasExclusiveHosts)",
                 tls: "auto",
-                top: "certificates: {authority: letsencrypt}"
+                top: "certificates: {acme_server: letsencrypt}"
             )
         }
         var (world, random) = (try fresh(), UInt64(0))

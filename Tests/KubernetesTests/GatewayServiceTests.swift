@@ -38,22 +38,6 @@ struct GatewayServiceTests {
         #expect(try world.settle().diagnostics == [])
     }
 
-    @Test("Annotations that an earlier release wrote are removed")
-    func earlierRelease() throws {
-        var world = try KubernetesFixture.withGateways()
-        try world.gateway()
-        try world.settle()
-        let key = try #require(world.objects.services.keys.first { $0.hasPrefix("apus/apus-gate") })
-        let metadata = """
-            , "labels": {"apus/gateways-of": "apus"}, "annotations": {"old": "1", "foreign": "1"}, "managedFields": [
-            {"manager": "apus", "fieldsV1": {"f:metadata": {"f:annotations": {".": {}, "f:old": {}}}}},
-            {"manager": "cloud", "fieldsV1": {"f:metadata": {"f:annotations": {"f:foreign": {}}}}}]
-            """
-        try world.add(KubernetesService.self, key, #""spec": {}"#, metadata: metadata)
-        let body = try patch(in: &world) ?? ""
-        #expect(body.contains(#""old":null"#) && !body.contains("foreign"))
-    }
-
     @Test("IP families are copied to a new Service, but never patched")
     func ipFamilies() throws {
         var world = try KubernetesFixture.withGateways()

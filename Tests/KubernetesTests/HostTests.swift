@@ -96,7 +96,7 @@ struct HostTests {
 
     @Test("certificates are ordered for hosts with tls that have neither a Secret nor cert-manager")
     func ordered() throws {
-        var world = try KubernetesFixture(tls: "auto", top: "certificates: {authority: letsencrypt}")
+        var world = try KubernetesFixture(tls: "auto", top: "certificates: {acme_server: letsencrypt}")
         try world.secret("has/tls", ["tls.crt": "c", "tls.key": "k"])
         for name in ["has", "lacks", "managed"] {
             try world.ingress("\(name)/a", host: "\(name).test", spec: Self.secured)

@@ -167,8 +167,12 @@ import Testing
         let containers = try FakeContainerSource()
         try await serve(yaml: yaml, stopping: [backend], containers: containers.watch) { node in
             let key = String(repeating: "A", count: 42) + "E="
+            // A damaged file that the node has never loaded would be replaced.
+            let first = container(backend, path: "/b", pool: ", sticky: {cookie: {}}")
+            try containers.set(["b": first])
+            try await until(200, "/b", try node.client())
             _ = try directory.write("sticky.key", String(key.prefix(9)))
-            try containers.set(["a": container(backend, path: "/a", pool: ", sticky: {cookie: {}}")])
+            try containers.set(["a": container(backend, path: "/a", pool: ", sticky: {cookie: {}}"), "b": first])
             try node.warnings.wait("the refusal") { $0.contains { $0.contains("will try again") } }
             _ = try directory.write("sticky.key", key + "\n")
             try await until(200, "/a", try node.client())

@@ -125,7 +125,7 @@ struct LocalResponseStatusTests {
 
     @Test("too many or too large headers get 431, and a long target gets 414")
     func headTooLarge() async throws {
-        try await serve(.responding(), listener: "limits: {header_size: 1KiB, header_fields: 5}") { node in
+        try await serve(.responding(), listener: "limits: {header_size: 1KiB, header_count: 5}") { node in
             let long = try node.exchange(Request.get("/", "X: \(String(repeating: "x", count: 1_024))"))
             Self.expect(long, 431, "http_request_error", closes: true)
             let endless = try node.client()

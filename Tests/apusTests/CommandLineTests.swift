@@ -51,19 +51,6 @@ struct CommandLineTests {
         _ = try Apus.parseAsRoot(arguments)
     }
 
-    @Test("older command names are aliases of the current ones")
-    func aliases() throws {
-        for name in ["dashboard", "page"] {
-            let command = try Apus.parseAsRoot([name]) as? DashboardCommand
-            #expect(command != nil, "\(name)")
-        }
-        for (name, removal) in [("overrides", "remove"), ("decisions", "take-back")] {
-            let list = try Apus.parseAsRoot([name]) as? OverridesCommand.List
-            let remove = try Apus.parseAsRoot([name, removal, "api/one"]) as? OverridesCommand.Remove
-            #expect(list != nil && remove != nil, "\(name)")
-        }
-    }
-
     @Test("--admin is accepted at any position around a subcommand", arguments: [1, 2, 3])
     func addressBelow(position: Int) throws {
         var arguments = ["members", "forget", "lb-1"]
@@ -120,11 +107,13 @@ struct CommandLineTests {
     }
 
     @Test(
-        "mistyped commands and those of other proxies get a hint",
+        "mistyped and renamed commands and those of other proxies get a hint",
         arguments: [
             ("validate a.yaml", "apus check"), ("-t -q", "apus check"), ("-c a.yaml -s reload", "apus reload"),
             ("check validate", nil), ("ban 192.0.2.1 --reason -v", nil), ("--help", nil),
-            ("stauts", "'apus status'"), ("node drian --host", "'apus node drain'"), ("status", nil), ("page", nil),
+            ("stauts", "'apus status'"), ("node drian --host", "'apus node drain'"), ("status", nil),
+            ("page --port 9900", "is now 'apus dashboard'"), ("decisions list", "is now 'apus overrides'"),
+            ("decisions take-back a/b", "'apus overrides remove'"), ("overrides take-back", "'apus overrides remove'"),
             ("help status", nil), ("rollout shop", nil), ("demo-nod", nil), ("frobnicate", nil),
         ]
     )

@@ -23,17 +23,10 @@ struct RolloutOmissionTests {
     @Test("an omitted host is not waited for, and causes a warning while it is ready", arguments: [true, false])
     func omitted(isReady: Bool) throws {
         let report = try report(isReady: isReady)
-        let omission = RolloutOmission(requested: ["c"], in: report)
+        let omission = RolloutOmission(hosts: ["c"])
         #expect(omission.removingMembers(from: report).membersOnOutdatedRevision.isEmpty)
         #expect(omission.warnings(for: report).count == (isReady ? 1 : 0))
         #expect(RolloutOmission().removingMembers(from: report) == report)
-    }
-
-    @Test("a host that an older node has included still counts")
-    func ignored() throws {
-        let report = try report()
-        let omission = RolloutOmission(requested: ["b"], in: report)
-        #expect(omission.removingMembers(from: report) == report && omission.notices.count == 1)
     }
 
     @Test("the option is suggested only if some hosts found no error")

@@ -96,8 +96,8 @@ struct UnreachableMembersTests {
         #expect(UnreachableMembers([own, .fixture("c", .dead, gone: 600)], .fixture()).drainFailureReason == nil)
     }
 
-    @Test("with an older release, the age of the last report is used")
-    func older() {
+    @Test("without a time of death, the age of the last report is used")
+    func reportAge() {
         #expect(
             UnreachableMembers([own, .fixture("b", .dead, age: 20)], .fixture(cutOff: nil)).recentlyLost.map(\.name)
                 == ["b"]

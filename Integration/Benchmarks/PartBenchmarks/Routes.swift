@@ -1,3 +1,4 @@
+import Base
 import Benchmark
 import HTTPWire
 
@@ -31,8 +32,9 @@ func benchmarkMaps() {
     for (name, pattern) in [("by-beginning", "^/old-%/"), ("anywhere", "old-%/")] {
         let lines = (0..<1_000).map { "\(pattern.replacing("%", with: "\($0)")) 1\n" }.joined()
         Benchmark("map-of-1000-expressions-\(name)") { benchmark in
+            guard let file = TextFile(Array(lines.utf8)) else { throw UnexpectedResult() }
             let index = try VariableMapLookupIndex(
-                try VariableMapFileParser.entries(of: Array(lines.utf8)),
+                try VariableMapFileParser.entries(of: file),
                 .regex,
                 ignoresCase: false
             )

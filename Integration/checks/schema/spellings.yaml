@@ -1,4 +1,4 @@
-# A valid configuration in unusual spellings: anchors, shorthands, older names, variables, capitals and quoted numbers.
+# A valid configuration in unusual spellings: anchors, shorthands, variables, capitals and quoted numbers.
 x-pool: &pool
   backends: 127.0.0.1:8000
   algorithm: Round_Robin
@@ -11,13 +11,13 @@ listeners:
   web:
     address: 127.0.0.1:8080
     http2: "yes"
-    limits: {header_fields: "50", body_size: Unlimited}
+    limits: {header_count: "50", body_size: Unlimited}
     compression: on
-    ban: {counts: [failed_sign_ins, 404, 5xx]}
+    ban: {counts: [failed_logins, 404, 5xx]}
     response_rules: [{expires: -1}, {expires: Epoch}, {expires: max}]
     routes:
       - match: {body: {json_pointer: /plan, equals: null}, client: {not: 10.0.0.0/8}}
-        files: {folder: /usr/share/base-files}
+        files: {directory: /usr/share/base-files}
       - pools: {pool: web}
         mirror: {pool: web, percent: 0.5}
         request_headers: {set: {X-Values: [1, true]}}

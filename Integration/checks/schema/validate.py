@@ -48,8 +48,8 @@ def loads(text):
 
 
 def configurations():
-    for directory in ("Packaging", "Integration", "Tests/Releases"):
-        for path in sorted((ROOT / directory).rglob("*.yaml")):
+    for pattern in ("Packaging/**/*.yaml", "Integration/**/*.yaml", "Tests/Releases/*/configurations/*.yaml"):
+        for path in sorted(ROOT.glob(pattern)):
             if SECTION.search(text := path.read_text()) and not PLACEHOLDER.search(text):
                 yield path, text
     for path in [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]:

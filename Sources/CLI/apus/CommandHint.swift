@@ -1,7 +1,7 @@
 import ApusConfiguration
 import ArgumentParser
 
-/// Suggests the Apus command for a mistyped one, or for one that users know from nginx, HAProxy, Envoy or Caddy.
+/// Suggests the Apus command for a mistyped or renamed one, or for one from nginx, HAProxy, Envoy or Caddy.
 enum CommandHint {
     private static let hints: [(spellings: [String], hint: String)] = [
         (
@@ -16,9 +16,12 @@ enum CommandHint {
         ),
         (["-v", "-V", "-vv"], "to print the version, run 'apus version'"),
         (["completion", "completions"], "to print shell completions, run 'apus --generate-completion-script SHELL'"),
+        (["page"], "'apus page' is now 'apus dashboard'"),
+        (["decisions take-back", "overrides take-back"], "'take-back' is now 'apus overrides remove'"),
+        (["decisions"], "'apus decisions' is now 'apus overrides'"),
     ]
 
-    /// Returns nil unless the arguments are another proxy's command or a mistyped one.
+    /// Returns nil unless the arguments are another proxy's command, or a mistyped or renamed one.
     static func hint(for arguments: [String]) -> String? {
         // Without a subcommand, options come in any order, as in `-c FILE -s reload`.
         let hasOnlyOptions: Bool = arguments.first.map { $0.hasPrefix("-") && $0 != "---completion" } ?? false
@@ -38,7 +41,7 @@ enum CommandHint {
     ) -> String? {
         guard let word = arguments.first, !word.hasPrefix("-") else { return nil }
         let subcommands: [any ParsableCommand.Type] = command.configuration.subcommands
-        if let next = subcommands.first(where: { $0._commandName == word || $0.configuration.aliases.contains(word) }) {
+        if let next = subcommands.first(where: { $0._commandName == word }) {
             return spellingHint(for: arguments.dropFirst(), of: next, path: "\(path) \(word)")
         }
         // In `apus rollout FILE`, any word is valid.

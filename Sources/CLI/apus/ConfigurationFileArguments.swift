@@ -1,5 +1,6 @@
 import ApusConfiguration
 import ArgumentParser
+import Base
 import Glibc
 import Import
 import Node
@@ -93,7 +94,7 @@ struct ConfigurationFileArguments: ParsableArguments {
 
     /// Returns an error that suggests `apus import` if the file is another proxy's configuration.
     private static func importCommandSuggestion(fileContents: [UInt8], path: String) -> String? {
-        let text = YAMLDocument.lenientlyDecodedText(of: fileContents)
+        let text = TextFile(fileContents)?.lossyText ?? ""
         guard let product = ImportSourceFormat.detect(text), product != .envoy || text.contains("static_resources")
         else {
             return nil

@@ -37,7 +37,7 @@ extension Configuration {
         )
     }
 
-    /// Parses and validates a configuration file in UTF-8, or in UTF-16 as some Windows editors save it.
+    /// Parses and validates a configuration file.
     ///
     /// - Parameters:
     ///   - bytes: The file's contents, at most ``maxFileBytes`` bytes.

@@ -379,7 +379,7 @@ extension IngressController {
                 let isCopied = await watch.copyObjectsFromClusterMember { key in
                     let query = Array("\(Self.clusterMemberQueryPrefix) \(watch.kindCacheName) \(key)".utf8)
                     if let page = await queryMembers(query, member)[member] { return page }
-                    // Older Apus releases ignore queries for resource kinds that they do not watch, such as TCPRoute.
+                    // Members ignore queries for resource kinds that they do not watch, such as TCPRoute.
                     // If the member is reachable but ignores a second query too, treat the list as empty.
                     guard key.isEmpty, GatewayAPI.kindsNotRequiredForHTTP.contains(watch.kindCacheName),
                         !objectCache.hasSynced([watch.kindCacheName]),

@@ -245,6 +245,7 @@ struct RequestBodyBasedRoutingTests {
                 backends: [{address: "\(backend.address)", max_connections: 1}]
                 queue: {limit: 200, timeout: 10m}
                 timeouts: {response: 10m}
+            node: {name: test-node, threads: 1, max_memory: 1GiB, state_directory: /nonexistent}
             admin: {address: "127.0.0.1:0"}
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in

@@ -43,8 +43,8 @@ struct TrustedProxyTests {
         let names = ["x-forwarded-port", "x-forwarded-prefix", "x-real-ip"]
         for (trusted, expected) in [
             ("", ["80", nil, "127.0.0.1"]),
-            (", trusted_fields: [X-Forwarded-Port, x-real-ip]", ["8443", nil, "203.0.113.9"]),
-            (", trusted_fields: x-forwarded-prefix", ["80", "/shop", "127.0.0.1"]),
+            (", trusted_headers: [X-Forwarded-Port, x-real-ip]", ["8443", nil, "203.0.113.9"]),
+            (", trusted_headers: x-forwarded-prefix", ["80", "/shop", "127.0.0.1"]),
         ] {
             let backend = try Backend.responding()
             let yaml = """

@@ -24,7 +24,7 @@ struct HTTP2LimitTests {
             _ = try connection.request()
             connection.waitForEnd()
         }
-        let limits = "limits: {concurrent_streams: 3, header_size: 2KiB, header_fields: 10}"
+        let limits = "limits: {concurrent_streams: 3, header_size: 2KiB, header_count: 10}"
         try await serve(backend, listener: limits) { node in
             let client = try RawHTTP2Peer(node.endpoint)
             try client.read { $0.settings[3] == 3 }
@@ -43,7 +43,7 @@ struct HTTP2LimitTests {
     @Test("a header section beyond the listener's limits gets 431, however large it is")
     func headerSections() async throws {
         let backend = try Backend.responding()
-        try await serve(backend, listener: "limits: {header_size: 2KiB, header_fields: 10}") { node in
+        try await serve(backend, listener: "limits: {header_size: 2KiB, header_count: 10}") { node in
             let client = try RawHTTP2Peer(node.endpoint)
             try client.read { !$0.settings.isEmpty }
             let long = String(repeating: "x", count: 2_020)

@@ -116,7 +116,7 @@ struct StreamLifecycleTests {
             #expect(try clients[0].exchangeLine("12345678") == "a: 12345678")
             clients[2].close()
             try await node.until("apus_stream_connections\(labels)", is: 2)
-            #expect(try await node.metric("apus_stream_connections_total\(labels)") == 3)
+            #expect(try await node.metric("apus_stream_begun_total\(labels)") == 3)
             #expect(try await node.metric("apus_stream_received_bytes_total\(labels)") == 10)
             #expect(try await node.metric("apus_stream_sent_bytes_total\(labels)") == 3 * 3 + 13)
             #expect(try await node.metric(#"apus_listener_connections{listener="web"}"#) == 2)

@@ -7,7 +7,6 @@ import FoundationEssentials
 struct KnownCommands: Decodable {
     struct Command: Decodable {
         var commandName: String
-        var aliases: [String]?
         var subcommands: [Command]?
         var arguments: [Argument]?
 
@@ -20,20 +19,6 @@ struct KnownCommands: Decodable {
             let path = above + [commandName]
             return (subcommands ?? []).map { $0.options(below: path) }
                 .reduce(into: [path.dropFirst().joined(separator: " "): own]) { $0.merge($1) { own, _ in own } }
-        }
-
-        /// Maps every spelling of each subcommand path, including aliases, to its primary spelling.
-        var primaryPaths: [String: String] {
-            var paths: [String: String] = [:]
-            for subcommand in subcommands ?? [] {
-                for name in [subcommand.commandName] + (subcommand.aliases ?? []) {
-                    paths[name] = subcommand.commandName
-                    for (spelling, primary) in subcommand.primaryPaths {
-                        paths["\(name) \(spelling)"] = "\(subcommand.commandName) \(primary)"
-                    }
-                }
-            }
-            return paths
         }
     }
 
@@ -51,11 +36,6 @@ struct KnownCommands: Decodable {
 
     private static var root: Command {
         get throws { try JSONDecoder().decode(KnownCommands.self, from: Data(Apus._dumpHelp().utf8)).command }
-    }
-
-    /// Maps each aliased command path to its primary one, such as `decisions take-back` to `overrides remove`.
-    static var aliases: [String: String] {
-        get throws { try root.primaryPaths.filter { $0.key != $0.value } }
     }
 
     /// The long options of every documented command, keyed by a path such as `node drain`.

@@ -54,7 +54,7 @@ extension Scenarios {
 
     /// The configuration changes: the ACME server, `tls: auto`, and a route with a host name.
     private static let additions = [
-        #"s|^listeners:|certificates:\n  authority: {url: "\#(ACMEServer.directory)", ca: /etc/apus/ca.pem}\n\n&|"#,
+        #"s|^listeners:|certificates:\n  acme_server: {url: "\#(ACMEServer.directory)", ca: /etc/apus/ca.pem}\n\n&|"#,
         "s|^    tls: .*|    tls: auto|",
         #"/^  secure:/,/^pools:/s|^      - pool: web|      - {match: {host: new.example}, pool: web}\n&|"#,
     ].joined(separator: "; ")

@@ -57,8 +57,8 @@ struct BackendDrainProgress: Equatable {
         localtime_r(&moment, &parts)
         localtime_r(&now, &today)
         let isToday = parts.tm_yday == today.tm_yday && parts.tm_year == today.tm_year
-        var buffer = [CChar](repeating: 0, count: 64)
+        var buffer = [UInt8](repeating: 0, count: 64)
         let count = strftime(&buffer, buffer.count, isToday ? "%H:%M:%S" : "%Y-%m-%d %H:%M:%S", &parts)
-        return String(decoding: buffer.prefix(count).map(UInt8.init(bitPattern:)), as: UTF8.self)
+        return String(decoding: buffer.prefix(count), as: UTF8.self)
     }
 }

@@ -38,12 +38,9 @@ extension AddRemoveBackendResponse {
         }
     }
 
-    /// Warns if the change was not saved to disk, or if some cluster members run a release too old to apply it.
+    /// Warns if the change was not saved to disk.
     func printWarnings() {
         Console.warnIfNotPersisted(self.persistenceError, members: self.unconfirmedMembers)
-        guard !self.outdatedMembers.isEmpty else { return }
-        let names = self.outdatedMembers.joined(separator: ", ")
-        Console.printError("apus: members on an earlier release ignore this change until upgraded: \(names)")
     }
 }
 

@@ -105,8 +105,8 @@ extension BansDocument {
             Console.printError("apus: warning: change not saved to disk: \(TextSanitizer.sanitize(persistenceError))")
         }
         for line in propagation.warnings { Console.printError("apus: warning: \(TextSanitizer.sanitize(line))") }
-        // The admin API response omits the unreachable members if the node has never joined its cluster or runs an
-        // earlier release, so query them separately.
+        // The admin API response omits the unreachable members if the node has never joined its cluster, so query
+        // them separately.
         if propagation.unreachableMembers == nil { admin.warnOfUnreachableMembers() }
     }
 }

@@ -12,8 +12,7 @@ struct DashboardCommand: AsyncParsableCommand {
         discussion: """
             Prints a single-use link, opens it if a browser is available, and serves the dashboard on loopback until \
             Ctrl-C. For a remote host, forward the port: ssh -L 9900:127.0.0.1:9900 HOST apus dashboard --port 9900
-            """,
-        aliases: ["page"]
+            """
     )
 
     @OptionGroup var admin: AdminAddressOption
@@ -30,7 +29,8 @@ struct DashboardCommand: AsyncParsableCommand {
 
     func run() async throws {
         let client = try admin.client()
-        try checkDashboardSupport()
+        // Fail before printing a link if the node does not respond.
+        _ = try admin.withClient { try $0.get("/v1/cluster?pool=") }
         InterruptSignal.install()
         let group = MultiThreadedEventLoopGroup.singleton
         let relay = DashboardProxy(to: client, port: port, group: group, logger: Logger(label: "apus"))
@@ -48,16 +48,5 @@ struct DashboardCommand: AsyncParsableCommand {
         withExtendedLifetime(browser) {}
         await relay.stop()
         try await serving
-    }
-
-    /// Exits with an error if the node cannot provide the dashboard's data.
-    private func checkDashboardSupport() throws {
-        try admin.withClient { client in
-            do throws(AdminClientError) {
-                _ = try client.get("/v1/cluster?pool=")
-            } catch .rejected(status: 404, _) {
-                throw AdminClientError.rejected(status: 404, message: "this release has no dashboard; upgrade the node")
-            }
-        }
     }
 }

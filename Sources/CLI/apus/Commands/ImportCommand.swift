@@ -31,8 +31,7 @@ struct ImportCommand: ParsableCommand {
     var isStrict: Bool = false
 
     func run() throws {
-        // Treat `ingress` as a subcommand unless a file has that name, in which case the file is imported, for backward compatibility.
-        if files.first == "ingress", product == nil, !IngressCompatibilityCheck.isFile("ingress") {
+        if files.first == "ingress", product == nil {
             return try IngressCompatibilityCheck.run(manifestPaths: Array(files.dropFirst()))
         }
         // Relative paths in the files are resolved against the first file's directory.

@@ -24,8 +24,6 @@ enum IngressCompatibilityCheck {
         "request bodies are streamed unless proxy-request-buffering is explicitly set to 'on'",
     ]
 
-    static func isFile(_ path: String) -> Bool { fileType(of: path) == S_IFREG }
-
     private static func fileType(of path: String, followsLinks: Bool = true) -> mode_t? {
         var status = stat()
         return (followsLinks ? stat(path, &status) : lstat(path, &status)) == 0 ? status.st_mode & S_IFMT : nil

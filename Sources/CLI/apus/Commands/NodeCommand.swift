@@ -77,7 +77,7 @@ struct NodeCommand: ParsableCommand {
                 at: admin,
                 drained: true,
                 timeoutMessage:
-                    "another instance keeps the host ready; each instance needs this release and the same node.state_directory",
+                    "another instance keeps the host ready; each instance needs the same node.state_directory",
                 until: { !$0.ready }
             )
             Console.print("\(name): all instances of the host are draining")

@@ -9,8 +9,7 @@ struct OverridesCommand: ParsableCommand {
         commandName: "overrides",
         abstract: "List and remove backend overrides.",
         subcommands: [List.self, Remove.self],
-        defaultSubcommand: List.self,
-        aliases: ["decisions"]
+        defaultSubcommand: List.self
     )
 
     /// `apus overrides list`.
@@ -41,8 +40,7 @@ struct OverridesCommand: ParsableCommand {
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "remove",
-            abstract: "Remove all overrides of the given backends, on every node.",
-            aliases: ["take-back"]
+            abstract: "Remove all overrides of the given backends, on every node."
         )
 
         @OptionGroup var admin: AdminAddressOption

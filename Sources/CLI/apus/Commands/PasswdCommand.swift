@@ -61,7 +61,8 @@ struct PasswdCommand: ParsableCommand {
     private func write(hash: PasswordHash?) throws(PasswdCommandError) {
         guard let file else { return }
         let users = try EditablePasswordFile(file)
-        guard let changed = PasswordFileEditor.updating(users.bytes, user: user, hash: hash) else {
+        guard let text = TextFile(users.bytes) else { throw PasswdCommandError("\(file): \(TextFile.encodingError)") }
+        guard let changed = PasswordFileEditor.updating(text, user: user, hash: hash) else {
             throw PasswdCommandError("\(file): has no user \(user)")
         }
         try users.replace(with: changed)

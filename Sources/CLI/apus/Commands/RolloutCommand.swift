@@ -57,7 +57,7 @@ struct RolloutCommand: ParsableCommand {
             let report = try admin.withClient(timeout: adminRequestTimeout) {
                 try $0.rollOut(.bundle($0.upload(bundle), flags, omittedHosts: Set(without)), options)
             }
-            let omission: RolloutOmission = RolloutOmission(requested: Set(without), in: report)
+            let omission: RolloutOmission = RolloutOmission(hosts: Set(without))
             guard let result = try RolloutProgressPrinter(admin: admin, omission: omission).followRollout(from: report),
                 result.rollout.state == "done",
                 result.isServedByAllRespondingNodes, result.hasReachedAllHosts

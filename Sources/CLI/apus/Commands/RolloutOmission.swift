@@ -2,24 +2,10 @@ import Control
 
 /// The hosts that `apus rollout --without` leaves out, which the command reports but does not wait for.
 struct RolloutOmission {
-    private var hosts: Set<String> = []
-    /// The hosts that take part nevertheless, because the node's release does not know the option.
-    private var ignoredHosts: Set<String> = []
-
-    init() {}
-
-    /// Creates the omission from the response that started the rollout.
-    init(requested: Set<String>, in report: RolloutsDocument) {
-        let rollout: RolloutReport? = report.rollouts.first { $0.id == report.affectedRolloutID }
-        self.ignoredHosts = requested.intersection(rollout?.steps.flatMap(\.hosts) ?? [])
-        self.hosts = requested.subtracting(self.ignoredHosts)
-    }
+    var hosts: Set<String> = []
 
     /// The lines to print when the rollout starts.
-    var notices: [String] {
-        self.hosts.sorted().map { "skipped: host \($0)" }
-            + self.ignoredHosts.sorted().map { "host \($0) takes part, because the node is too old for --without" }
-    }
+    var notices: [String] { self.hosts.sorted().map { "skipped: host \($0)" } }
 
     /// Returns the report without the members of the omitted hosts.
     func removingMembers(from report: RolloutsDocument) -> RolloutsDocument {

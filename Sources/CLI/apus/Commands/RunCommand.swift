@@ -1,6 +1,7 @@
 import ApusConfiguration
 import ArgumentParser
 import Base
+import CCrash
 import Glibc
 import Logging
 import Node
@@ -106,6 +107,8 @@ struct RunCommand: AsyncParsableCommand {
         onPrepared: (Node) -> Void = { _ in },
         onStarted: @escaping @Sendable () -> Void = {}
     ) async throws {
+        apus_start_standby_threads()
+        BlockingQueue.computation.startThread()
         LoggingSystem.bootstrap { Node.logHandler(label: $0) }
         Node.applyLogSettings(of: configuration)
         let logger = Logger(label: "apus")
@@ -144,7 +147,11 @@ struct RunCommand: AsyncParsableCommand {
                 reading: shared.configurationForReload
             )
             onPrepared(node)
-            let start = Task { if (try? await node.waitUntilStarted()) != nil { onStarted() } }
+            let start = Task {
+                guard (try? await node.waitUntilStarted()) != nil else { return }
+                apus_end_startup()
+                onStarted()
+            }
             defer { start.cancel() }
             try await node.run()
             await Node.flushLog()

@@ -65,7 +65,7 @@ struct TailCommand: ParsableCommand {
             if sample.missingMembers != missing, !sample.missingMembers.isEmpty {
                 let names = TextSanitizer.sanitize(sample.missingMembers.joined(separator: ", "))
                 Console.printError(
-                    "apus: missing requests from \(names): these nodes are unresponsive, run an earlier release, or have no cluster key"
+                    "apus: missing requests from \(names): these nodes are unresponsive or have no cluster key"
                 )
             }
             missing = sample.missingMembers

@@ -22,8 +22,8 @@ extension HostConfigurationEnvironment {
 
     /// Returns the target of a descriptor link, such as `socket:[123]`, or nil if access is denied.
     static func readLink(_ path: String) -> String? {
-        var buffer = [CChar](repeating: 0, count: 64)
+        var buffer = [UInt8](repeating: 0, count: 64)
         let count = readlink(path, &buffer, buffer.count)
-        return count > 0 ? String(decoding: buffer.prefix(count).map(UInt8.init(bitPattern:)), as: UTF8.self) : nil
+        return count > 0 ? String(decoding: buffer.prefix(count), as: UTF8.self) : nil
     }
 }

@@ -37,12 +37,6 @@ struct TopCommandView {
         lines += overview.unresponsiveMembers.map {
             ScreenLine(text: "\($0) is not responding: statistics missing", style: .alarm)
         }
-        if !overview.outdatedMembers.isEmpty {
-            let names = overview.outdatedMembers.joined(separator: ", ")
-            lines += wrapped("no statistics from nodes on earlier releases: \(names)").map {
-                ScreenLine(text: $0, style: .warning)
-            }
-        }
         if overview.cluster != nil { lines += [ScreenLine(text: "")] + memberLines }
         return lines + [ScreenLine(text: "")] + poolLines + topTrafficLines
     }

@@ -38,7 +38,7 @@ package struct RolloutConfigurationFiles: Sendable {
     package var includedFilesByPattern: [String: [String]]
     /// The only local directory whose files a rolled-out configuration may reference.
     package var allowedDirectory: String
-    /// Whether the rollout is being validated; one that an earlier release accepted must load despite newer restrictions.
+    /// Whether the rollout is being validated; a stored revision must load despite restrictions that were added since.
     package var isProposed: Bool = false
 
     package init(

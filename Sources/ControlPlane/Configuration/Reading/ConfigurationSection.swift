@@ -2,7 +2,7 @@
 struct ConfigurationSection {
     let field: ConfigurationValue
     private var declarations: [ConfigurationKey] = []
-    /// Maps a key's current name to the legacy alias that the configuration uses for it.
+    /// Maps a key's current name to the former name that the configuration uses for it.
     private var legacyKeysByCurrentName: [String: String] = [:]
 
     /// Wraps a mapping and reports its unknown keys.
@@ -24,19 +24,20 @@ struct ConfigurationSection {
         self.field = field
         for entry in entries where !keys.contains(entry.key) {
             let name = LegacyConfigurationNames.resolve(entry.key)
+            let path = DiagnosticFormatter.keyPath(field.keyPath, appending: entry.key)
             if keys.contains(name), field.entry(name) == nil {
+                field.report.rejectLegacyName(entry.key, path: path, at: entry.keyLocation)
                 legacyKeysByCurrentName[name] = entry.key
                 continue
             }
             let message =
                 if keys.contains(name) {
-                    "is an older name for \(name), which is also set; remove it"
+                    "'\(entry.key)' is now '\(name)', which is also set; remove it"
                 } else if unsupportedKeys.contains(entry.key) {
                     "not supported by this version; remove it"
                 } else {
                     "unknown key" + Self.unknownKeyHint(for: entry.key, among: keys, report: field.report)
                 }
-            let path = DiagnosticFormatter.keyPath(field.keyPath, appending: entry.key)
             field.report.addError(message, path: path, at: entry.keyLocation)
         }
         // Report keys that containers, Kubernetes objects or rollouts may not set. Skip this if the whole section is

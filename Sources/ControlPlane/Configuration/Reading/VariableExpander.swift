@@ -124,8 +124,8 @@ struct VariableExpander {
                 message: "\(shown) must be at most \(QuantitySyntax.format(bytes: Self.maxFileBytes)) long"
             )
         }
-        guard var text = try? YAMLSourceText.decoded(bytes) else {
-            throw ExpansionError(message: "\(shown) is not UTF-8 text; save it as UTF-8")
+        guard var text = TextFile.decode(bytes) else {
+            throw ExpansionError(message: "\(shown) \(TextFile.encodingError)")
         }
         // Remove one trailing line break. Swift treats CRLF as a single `Character`.
         if text.last?.isNewline == true { text.removeLast() }

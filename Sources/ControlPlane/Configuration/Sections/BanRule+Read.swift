@@ -50,7 +50,10 @@ extension BanRule {
         ) ?? [] {
             if let range = field.value.scalar.flatMap(ResponseSettings.parseStatusRange) {
                 offendingStatuses.append(range)
-            } else if let offense = field.value.scalar.map(LegacyConfigurationNames.resolve).flatMap(Offense.init) {
+            } else if let name = field.value.scalar,
+                let offense = Offense(rawValue: LegacyConfigurationNames.resolve(name))
+            {
+                field.report.rejectLegacyName(name, path: field.keyPath, at: field.location)
                 offenses.insert(offense)
             } else {
                 field.reportExpected("refusals, failed_logins, requests, or a status 400 to 599 such as 404 or 4xx")

@@ -126,8 +126,7 @@ struct GatewayListener {
         using resolver: TLSReferenceResolver
     ) {
         let frontend = gateway.spec.tls?.frontend
-        // `tls.frontend` is empty if the Gateway was copied from a cluster member whose older Apus release drops that
-        // field's contents. Reject the listener, or it would accept clients without verifying their certificates.
+        // Reject an empty `tls.frontend`, or the listener would accept clients without verifying their certificates.
         if frontend == Gateway.FrontendTLS() {
             rejectionError = .unsupported("the Gateway's 'tls.frontend' lacks the required 'default' field")
         }

@@ -33,7 +33,7 @@ struct GatewayServiceManifest: Encodable {
     private var labelPatch: [String: String?] {
         Self.mergePatch(
             labels,
-            replacing: keysWrittenByApus(inMetadataField: "labels", listedIn: Self.managedLabelsKey)
+            replacing: keysWrittenByApus(listedIn: Self.managedLabelsKey)
         )
     }
 
@@ -43,17 +43,13 @@ struct GatewayServiceManifest: Encodable {
         all[Self.managedAnnotationsKey] = annotations.keys.sorted().joined(separator: ",")
         return Self.mergePatch(
             all,
-            replacing: keysWrittenByApus(inMetadataField: "annotations", listedIn: Self.managedAnnotationsKey)
+            replacing: keysWrittenByApus(listedIn: Self.managedAnnotationsKey)
         )
     }
 
     /// The label or annotation keys that Apus wrote on the Service.
-    ///
-    /// Older releases did not list them in an annotation, so `managedFields` is consulted too.
-    private func keysWrittenByApus(inMetadataField field: String, listedIn annotation: String) -> [String] {
-        guard let metadata = existingService?.metadata else { return [] }
-        let listed = metadata.annotations?[annotation]?.split(separator: ",").map(String.init) ?? []
-        return listed + metadata.fieldsWrittenByApus.flatMap { $0.keys(inMetadataField: field) }
+    private func keysWrittenByApus(listedIn annotation: String) -> [String] {
+        existingService?.metadata.annotations?[annotation]?.split(separator: ",").map(String.init) ?? []
     }
 
     /// Builds a JSON merge patch that sets the desired entries and deletes the old keys that are no longer desired.

@@ -20,7 +20,7 @@ enum GatewayAPI {
     static let group = "gateway.networking.k8s.io"
     /// The names of the resource kinds, such as TCPRoute, that a Gateway does not need for HTTP routing.
     ///
-    /// They may be unavailable with older CRDs or RBAC rules, or from cluster members that run an older Apus release.
+    /// They may be unavailable with older CRDs or RBAC rules, or from cluster members that do not watch them.
     static let kindsNotRequiredForHTTP: Set<String> = [
         TLSRoute.resource.name, TCPRoute.resource.name, UDPRoute.resource.name, BackendTLSPolicy.resource.name,
         ListenerSet.resource.name, CAConfigMap.cacheName, CRDSummary.cacheName,

@@ -56,14 +56,10 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     ///
     /// Other labels are dropped, except on a Namespace or a Gateway's Service.
     var labels: [String: String]?
-    /// The fields that Apus wrote in a Gateway's Service; not sent to other cluster members.
-    var fieldsWrittenByApus: [ManagedFieldsEntry] = []
 
     private enum CodingKeys: String, CodingKey {
         case name, namespace, uid, generation, creationTimestamp, annotations, labels
     }
-
-    private enum DecodedOnlyKeys: String, CodingKey { case managedFields }
 
     /// `NAMESPACE/NAME`, or the name of an object without a namespace.
     var namespacedName: String { namespace.map { "\($0)/\(name)" } ?? name }
@@ -93,14 +89,7 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
         labels = try fields.decodeIfPresent([String: String].self, forKey: .labels)
         // Keep all labels and annotations of a Service that Apus created for a Gateway, because reconciling it compares
         // them.
-        guard labels?[GatewayServiceReconciler.templateServiceLabelKey] == nil else {
-            let entries = try? decoder.container(keyedBy: DecodedOnlyKeys.self).decode(
-                [ManagedFieldsEntry].self,
-                forKey: .managedFields
-            )
-            fieldsWrittenByApus = entries?.filter { $0.manager == "apus" } ?? []
-            return
-        }
+        guard labels?[GatewayServiceReconciler.templateServiceLabelKey] == nil else { return }
         annotations = annotations?.filter {
             IngressAnnotations.isIngressControllerKey($0.key) || $0.key == CRDSummary.versionAnnotation
         }

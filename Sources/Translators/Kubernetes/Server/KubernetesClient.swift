@@ -78,12 +78,14 @@ package struct KubernetesClient: Sendable {
         timeout: Duration = .seconds(30),
         onResponseChunk: (@Sendable ([UInt8]) -> Void)? = nil
     ) async throws(KubernetesAPIError) -> [UInt8] {
-        let token: String
+        let file: TextFile?
         do throws(FileReadError) {
-            let bytes = try FileContents(path: tokenFile, maxSize: 1 << 16).bytes
-            token = String(decoding: TextFileNormalizer.normalized(bytes), as: UTF8.self).trimmed
+            file = TextFile(try FileContents(path: tokenFile, maxSize: 1 << 16).bytes)
         } catch {
             throw KubernetesAPIError("requires a token: \(tokenFile): \(error.reason)")
+        }
+        guard let token = file?.lossyText.trimmed else {
+            throw KubernetesAPIError("requires a token: \(tokenFile): \(TextFile.encodingError)")
         }
         var headers = [(name: "Authorization", value: "Bearer \(token)"), (name: "Accept", value: accept)]
         if !body.isEmpty {

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 import FoundationEssentials
 
 /// Checks Ingress manifests offline, by translating them as a node with the chart's default settings would.
@@ -31,8 +32,9 @@ package struct IngressCompatibilityChecker {
     ///
     /// - Returns: One error line per unparsable document.
     package mutating func addManifestsReturningErrors(_ bytes: [UInt8], file: String) -> [String] {
+        guard let text = TextFile(bytes)?.lossyText else { return ["\(file):1: error: \(TextFile.encodingError)"] }
         var (errors, lines, start) = ([String](), [Substring](), 0)
-        for (number, line) in (YAMLDocument.lenientlyDecodedText(of: bytes) + "\n---").split(
+        for (number, line) in (text + "---").split(
             separator: "\n",
             omittingEmptySubsequences: false
         )

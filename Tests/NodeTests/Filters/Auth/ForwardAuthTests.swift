@@ -92,7 +92,7 @@ struct ForwardAuthTests {
             ),
             otherwise: RawResponse.status("401 Unauthorized", "Unauthorized\n", "Content-Type: text/plain")
         )
-        let keys = "path: /oauth2/auth, copy_headers: X-Auth-Request-User, sign_in: /oauth2/sign_in"
+        let keys = "path: /oauth2/auth, copy_headers: X-Auth-Request-User, login_url: /oauth2/sign_in"
         let requests = [
             Request.get("/", "Cookie: session=good"), Request.get("/a?b=1&c=2", Self.person),
             Request.with("POST", body: "x"),
@@ -116,7 +116,7 @@ struct ForwardAuthTests {
             ("\(Self.person)\r\nSec-Fetch-Mode: cors", false),
         ]
         let responses = [
-            (RawResponse.status("401 Unauthorized", "no"), "sign_in: /oauth2/sign_in", "/oauth2/sign_in?rd=%2Fx"),
+            (RawResponse.status("401 Unauthorized", "no"), "login_url: /oauth2/sign_in", "/oauth2/sign_in?rd=%2Fx"),
             (RawResponse.status("302 Found", "", "Location: /login\r\nSet-Cookie: state=1"), "path: /", "/login"),
         ]
         for (response, keys, location) in responses {
@@ -125,7 +125,7 @@ struct ForwardAuthTests {
             ] {
                 let service = try Backend.responding(response)
                 let (got, _) = try await self.exchange(
-                    "\(keys), sign_in_for: \(browsersAndScripts)",
+                    "\(keys), login_for: \(browsersAndScripts)",
                     service,
                     requests.map { Request.get("/x", $0.0) }
                 )
@@ -138,16 +138,16 @@ struct ForwardAuthTests {
     @Test(
         "the login URL gets the return URL in the form that it expects",
         arguments: [
-            ("path: /oauth2/auth, sign_in: /oauth2/sign_in", "/x?y"),
-            ("path: /oauth2/auth, sign_in: \"http://a.example/oauth2/start\"", "/x?y"),
-            ("path: /oauth2/auth, sign_in: \"https://auth.example/oauth2/start\"", "http://a.example/x?y"),
-            ("path: /oauth2/auth, sign_in: /oauth2/start, return_to: url", "http://a.example/x?y"),
-            ("path: /api/verify, sign_in: /authelia/", "http://a.example/x?y"),
+            ("path: /oauth2/auth, login_url: /oauth2/sign_in", "/x?y"),
+            ("path: /oauth2/auth, login_url: \"http://a.example/oauth2/start\"", "/x?y"),
+            ("path: /oauth2/auth, login_url: \"https://auth.example/oauth2/start\"", "http://a.example/x?y"),
+            ("path: /oauth2/auth, login_url: /oauth2/start, return_to: url", "http://a.example/x?y"),
+            ("path: /api/verify, login_url: /authelia/", "http://a.example/x?y"),
             (
-                "path: /outpost.goauthentik.io/auth/nginx, sign_in: /outpost.goauthentik.io/start",
+                "path: /outpost.goauthentik.io/auth/nginx, login_url: /outpost.goauthentik.io/start",
                 "http://a.example/x?y"
             ),
-            ("path: /api/verify, sign_in: \"https://auth.example/?a\", return_to: path", "/x?y"),
+            ("path: /api/verify, login_url: \"https://auth.example/?a\", return_to: path", "/x?y"),
         ]
     )
     func returnURL(keys: String, page: String) async throws {

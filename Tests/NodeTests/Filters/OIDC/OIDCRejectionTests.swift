@@ -211,7 +211,7 @@ struct OIDCRejectionTests {
 
     @Test("an open redirect (RFC 9700 4.11)")
     func openRedirect() async throws {
-        try await OIDCTestSite.run("signed_out: \"https://a.example/bye\"") { site, first in
+        try await OIDCTestSite.run("post_logout_url: \"https://a.example/bye\"") { site, first in
             site.provider.change { $0.metadata["end_session_endpoint"] = "" }
             let query = "?rd=https://evil.example&redirect_uri=//evil.example&post_logout_redirect_uri=//evil.example"
             for target in ["//evil.example/", "/%2Fevil.example", "/@evil.example", "/" + query] {

@@ -139,7 +139,7 @@ struct OIDCSessionTests {
 
     @Test("logout revokes the token and redirects to the provider, unless it is cross-site")
     func logout() async throws {
-        try await OIDCTestSite.run("signed_out: \"https://a.example/bye\"") { site, browser in
+        try await OIDCTestSite.run("post_logout_url: \"https://a.example/bye\"") { site, browser in
             try await browser.logIn()
             let confirmation = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: cross-site")
             #expect(try confirmation.text.contains("Sign out?") && browser.isLoggedIn())
