@@ -236,7 +236,7 @@ def sign(issuer, jwks):
     modulus = subprocess.check_output(["openssl", "rsa", "-in", key, "-noout", "-modulus"], text=True).partition("=")[2]
     with open(jwks, "w", encoding="utf-8") as file:
         json.dump({"keys": [{"kty": "RSA", "alg": "RS256", "n": encoded(bytes.fromhex(modulus)), "e": "AQAB"}]}, file)
-    parts = [{"alg": "RS256", "typ": "JWT"}, {"iss": issuer, "sub": "alice", "exp": 4102444800}]
+    parts = [{"alg": "RS256", "typ": "JWT"}, {"iss": issuer, "aud": "other", "sub": "alice", "exp": 4102444800}]
     text = ".".join(encoded(json.dumps(part).encode()) for part in parts)
     print(f"{text}.{encoded(subprocess.check_output(['openssl', 'dgst', '-sha256', '-sign', key], input=text.encode()))}")
 

@@ -28,7 +28,8 @@ struct OIDCClaimTests {
         var settings = self.settings
         settings.allowRules = [.init(allowedValuesByClaim: [name: [value]])]
         #expect(
-            (OIDCAllowRuleEvaluator(try self.claims(members), settings: settings).denialMessage == nil) == isAllowed
+            (OIDCAllowRuleEvaluator(try self.claims(members), policy: settings.policy).denialMessage == nil)
+                == isAllowed
         )
     }
 

@@ -88,6 +88,7 @@ struct AccessSettingsTests {
             ("forward_auth: {pool: api, login_url: //evil}", "must be a URL or a path"),
             ("jwt: {issuer: a}", "the JWKS file that verifies tokens"),
             ("jwt: {jwks_file: /a, jwks_url: \"https://a/b\"}", "are mutually exclusive; keep one"),
+            ("jwt: {jwks_file: /a, audience: a, any_audience: true}", "'audience' and 'any_audience' are mutually"),
             ("jwt: {jwks_url: a.example/keys}", "must be a URL such as"),
             ("forward_auth: {pool: api, sign_in: /a, login_url: /b}", "is now 'login_url', which is also set"),
             ("forward_auth: {pool: api, login_for: people}", "must be browsers, all or none"),

@@ -14,11 +14,15 @@ import Testing
         return warnings
     }
 
-    @Test(arguments: [("session: 15m", 1), ("session: 15m, allow: {groups: [dev]}", 0)])
-    func aRouteWithItsOwnClientLacksTheListenersAllow(keys: String, count: Int) throws {
+    @Test(arguments: [
+        ("login", "session: 15m", 0), ("other", "", 1), ("other", "allow: {groups: [dev]}", 0),
+        ("other", "allow: off", 0),
+    ])
+    func aRouteWithAnotherIssuerLacksTheListenersAllow(issuer: String, keys: String, count: Int) throws {
+        let own = "issuer: 'https://\(issuer).test', client_id: a"
         let client = "issuer: 'https://login.test', client_id: a"
         let found = try warnings(
-            "openid: {\(client), allow: {groups: [ops]}}, routes: [{openid: {\(client), \(keys)}, pool: a}]"
+            "openid: {\(client), allow: {groups: [ops]}}, routes: [{openid: {\(own), \(keys)}, pool: a}]"
         )
         #expect(found.count { $0.contains("admits every user") } == count)
     }
@@ -37,10 +41,11 @@ import Testing
         #expect(found.compactMap { $0.firstMatch(of: #/ as (\S+) without/#).map { String($0.1) } }.first == alias)
     }
 
-    @Test(arguments: [("", 1), ("openid: {},", 0), ("openid: off,", 0)])
-    func aRouteWithOnlyJWTLacksTheListenersAllow(keys: String, count: Int) throws {
+    @Test(arguments: [("login", "", 0), ("other", "", 1), ("other", "openid: {},", 0), ("other", "openid: off,", 0)])
+    func tokensOfAnotherIssuerLackTheListenersAllow(issuer: String, keys: String, count: Int) throws {
+        let jwt = "jwt: {jwks_url: 'https://login.test/k', issuer: 'https://\(issuer).test'}"
         let openid = "openid: {issuer: 'https://login.test', client_id: a, allow: {groups: [ops]}}"
-        let found = try warnings("\(openid), routes: [{\(keys) jwt: {jwks_url: 'https://login.test/k'}, pool: a}]")
+        let found = try warnings("\(openid), routes: [{\(keys) \(jwt), pool: a}]")
         #expect(found.count { $0.contains("allows every valid JWT") } == count)
     }
 }

@@ -35,6 +35,29 @@ struct OIDCSettingsTests {
     }
 
     @Test(
+        "a route with its own client inherits only allow, and only for the same issuer",
+        arguments: [("login.example", true), ("login.example/", true), ("login.example/other", false)]
+    )
+    func ownClient(issuer: String, inherits: Bool) throws {
+        let rules = "allow: {groups: ops}, groups_claim: roles, assume_email_verified: true"
+        let yaml = """
+            pools: {api: {backends: ["10.0.0.1:80"]}}
+            listeners:
+              web:
+                address: "127.0.0.1:80"
+                openid: {\(Self.client), \(rules), scopes: [groups], claim_headers: {x-user: sub}}
+                jwt: {jwks_file: /k}
+                routes: [{openid: {issuer: "https://\(issuer)", client_id: own}, pool: api}]
+            """
+        var expected = Route.OIDC(client: .init(issuer: "https://\(issuer)", id: "own"))
+        if inherits {
+            expected.allowRules = [.init(groups: ["ops"])]
+            (expected.groupsClaim, expected.assumesEmailVerified) = ("roles", true)
+        }
+        #expect(try load(yaml).listeners[0].routes[0].oidc == expected)
+    }
+
+    @Test(
         "errors include a remedy",
         arguments: [
             ("openid: {client_id: site}", "required key is missing; the provider's URL"),

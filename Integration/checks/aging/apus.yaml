@@ -53,7 +53,7 @@ listeners:
       - {match: {path: /ok/single}, client_limit: {connections: 1}, pool: plain}
       - {match: {path: /ok/limited}, rate_limit: {requests: 1, per: 1m}, pool: plain}
       - {match: {path: /ok/basic}, basic_auth: {users: {ann: "{PLAIN}secret"}}, pool: plain}
-      - {match: {path: /ok/jwt}, jwt: {jwks_url: "http://127.0.0.1:9000/jwks"}, pool: plain}
+      - {match: {path: /ok/jwt}, jwt: {jwks_url: "http://127.0.0.1:9000/jwks", audience: apus}, pool: plain}
       - {match: {path: /ok/forward}, forward_auth: {pool: plain, path: /tiny}, pool: plain}
       - match: {path: /ok/private}
         openid: {issuer: "http://127.0.0.1:9000", client_id: apus, client_secret: secret, session: $session}

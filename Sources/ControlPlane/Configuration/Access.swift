@@ -99,8 +99,10 @@ extension Route {
         package var jwksLocation: JWKSLocation
         /// The accepted `iss` claims; empty accepts any issuer whose key is in the JWK Set.
         package var issuers: [String]
-        /// The accepted `aud` claims, of which a token needs one; empty accepts any audience.
+        /// The accepted `aud` claims, of which a token needs one; empty accepts only tokens without an audience.
         package var audiences: [String]
+        /// `any_audience`: whether `aud` is ignored.
+        package var acceptsAnyAudience: Bool = false
         /// The allowed clock skew between the issuer and this node.
         ///
         /// Default 1 min, as in Envoy.
@@ -111,6 +113,8 @@ extension Route {
         package var tokenQueryParameter: String?
         /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine]
+        /// The `allow` rules that the route inherits from its listener, for the tokens of that issuer only.
+        package var inheritedPolicy: OIDC.Policy?
     }
 
     package enum JWKSLocation: Sendable, Equatable {

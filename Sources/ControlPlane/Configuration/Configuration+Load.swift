@@ -77,6 +77,7 @@ extension Configuration {
             preconditionFailure("configuration parsing failed without reporting an error")
         }
         configuration.secrets = report.secretTracker.secrets
+        configuration.upgradeSteps = report.upgradeSteps
         return configuration
     }
 }

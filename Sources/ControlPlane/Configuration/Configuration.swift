@@ -44,6 +44,8 @@ package struct Configuration: Sendable, Equatable {
     package var rollouts: Rollouts?
     /// The values from environment variables and files that diagnostics must hide.
     package var secrets: Secrets = Secrets()
+    /// The settings that now reject traffic which the previous release served; listed only during an upgrade.
+    package var upgradeSteps: [ConfigurationError] = []
 
     /// The pools of the configuration file; only these may reference files and URLs or serve TCP and UDP listeners.
     package var staticPools: [Pool] { Array(pools.prefix { $0.origin == nil }) }

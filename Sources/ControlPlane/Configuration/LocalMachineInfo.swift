@@ -10,6 +10,8 @@ package struct LocalMachineInfo: Sendable {
     package var systemdUDPSocketNames: Set<String>?
     /// Directories that the service cannot access, regardless of file permissions.
     package var inaccessibleDirectories: [String] = []
+    /// Whether the host is being upgraded from the previous release, which fills ``Configuration/upgradeSteps``.
+    package var isUpgrading: Bool = false
     /// Returns why the node cannot create files in a directory, or nil if it can.
     package var checkDirectoryWritable: @Sendable (_ path: String) -> String? = { _ in nil }
     /// Returns why the node cannot write a log file or create a Unix socket at a path, or nil if it can.

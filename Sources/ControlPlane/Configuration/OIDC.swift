@@ -13,6 +13,28 @@ extension Route {
         /// The `jwt` settings that let API clients present a token instead of logging in, if any.
         package var jwt: JWTAuth?
 
+        package var policy: Policy {
+            Policy(
+                issuer: client.issuer,
+                allowRules: allowRules,
+                groupsClaim: groupsClaim,
+                assumesEmailVerified: assumesEmailVerified
+            )
+        }
+
+        /// The `allow` rules for the users of one issuer, with the settings that give the rules their meaning.
+        package struct Policy: Sendable, Equatable {
+            var issuer: String
+            package var allowRules: [AllowRule]
+            package var groupsClaim: String
+            package var assumesEmailVerified: Bool
+
+            /// Whether `other` is the policy's issuer, with or without a final slash.
+            package func covers(issuer other: String) -> Bool {
+                other == issuer || other == issuer + "/" || other + "/" == issuer
+            }
+        }
+
         /// An OIDC client registration; routes with the same client share sessions.
         package struct Client: Sendable, Hashable {
             package var issuer: String

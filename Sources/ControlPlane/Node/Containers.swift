@@ -63,14 +63,14 @@ extension Node {
 }
 
 extension Node {
-    /// Returns the current errors of the configured containers and Ingresses, one line each.
-    package static func containerAndIngressErrors(for configuration: Configuration) async -> [String] {
+    /// Returns the current errors of the configured containers and Ingresses.
+    package static func containerAndIngressErrors(for configuration: Configuration) async -> [DynamicConfigDiagnostic] {
         let containers = await self.initialContainers(for: configuration, of: self.containerUpdates)
         var joined = MergedConfiguration(configuration, containers)
         if let ingresses = await self.ingressController(for: configuration)?.fetchOnce(for: configuration) {
             joined = joined.with(ingressState: ingresses)
         }
-        return joined.dynamicSourceErrors.map(\.description)
+        return joined.dynamicSourceErrors
     }
 }
 

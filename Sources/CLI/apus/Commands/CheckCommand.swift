@@ -13,6 +13,9 @@ struct CheckCommand: AsyncParsableCommand {
     @Flag(help: "Treat expired or not yet valid certificates as warnings, as a running node does.")
     var allowExpired = false
 
+    @Flag(help: "Also fail for settings that reject traffic which 0.6.0 served, and print each upgrade step.")
+    var upgrade: Bool = false
+
     @Option(help: "Also check for port conflicts between instances 1 to N on one host.")
     var instance: Int?
 
@@ -20,6 +23,7 @@ struct CheckCommand: AsyncParsableCommand {
 
     func run() async throws {
         var host = hostValidationContext
+        host.isUpgrading = upgrade
         // Check as the systemd service's user, who may lack access to files and ports that root can use.
         let service = file.isDefaultPath ? SystemdServiceUser() : nil
         let isForService: Bool = service != nil
@@ -33,36 +37,41 @@ struct CheckCommand: AsyncParsableCommand {
         let user = service.flatMap { $0.trySwitchEffectiveUser() ? $0 : nil }
         let configuration: Configuration
         do {
-            configuration = try file.load(isStrict: !allowExpired, on: host)
-            try checkWithRolledOutRevision(configuration, on: host)
+            configuration = try addingRolledOutRevision(to: file.load(isStrict: !allowExpired, on: host), on: host)
         } catch {
             if let user { Console.printError("apus: checked as the service user \(user.name)") }
             throw error
         }
         // Check this host's containers and Ingresses only for the configuration file that the systemd service uses. Any
         // other file may be meant for another host.
-        if file.isDefaultPath {
-            for failure in await Node.containerAndIngressErrors(for: configuration) { Console.printError(failure) }
+        let diagnostics: [DynamicConfigDiagnostic] =
+            file.isDefaultPath ? await Node.containerAndIngressErrors(for: configuration) : []
+        for diagnostic in diagnostics { Console.printError(diagnostic.description) }
+        for step in configuration.upgradeSteps { Console.printError(step.description) }
+        if upgrade, !configuration.upgradeSteps.isEmpty || diagnostics.contains(where: \.isUpgradeStep) {
+            throw ExitStatus.failure("this release may reject traffic that 0.6.0 serves; see the steps above")
         }
         Console.print("\(file.path): OK")
     }
 
     /// Validates the local file together with the rolled-out revision that this host has stored, if any.
-    private func checkWithRolledOutRevision(_ localConfiguration: Configuration, on host: LocalMachineInfo) throws {
+    private func addingRolledOutRevision(to localConfiguration: Configuration, on host: LocalMachineInfo) throws
+        -> Configuration
+    {
         let fragment = RolloutConfigurationLoader.storedRolloutFiles(
             for: localConfiguration,
             instanceCount: host.instanceCount
         ) {
             Console.printError("apus: warning: \($0)")
         }
-        guard let fragment else { return }
+        guard let fragment else { return localConfiguration }
         do throws(InvalidConfigurationError) {
             // The warnings of the local file and its includes have been printed already.
             var printed: Set<String> = []
             _ = try ConfigurationFileArguments.load(path: file.path, isStrict: !allowExpired, hostContext: host) {
                 printed.insert($0)
             }
-            _ = try ConfigurationFileArguments.load(
+            return try ConfigurationFileArguments.load(
                 path: file.path,
                 isStrict: !allowExpired,
                 hostContext: host,

@@ -10,6 +10,8 @@ package struct DynamicConfigDiagnostic: Sendable, Hashable, CustomStringConverti
     package var isWarning = false
     /// Whether the warning is about a choice that may be deliberate, and so is left out of the node's problems.
     package var isAdvisory: Bool = false
+    /// Whether the previous release served the object, so that an upgrade must wait for the fix.
+    package var isUpgradeStep: Bool = false
 
     package init(origin: String, keyPath: String, message: String, isWarning: Bool = false) {
         (self.origin, self.keyPath, self.message, self.isWarning) = (origin, keyPath, message, isWarning)

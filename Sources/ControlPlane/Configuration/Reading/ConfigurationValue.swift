@@ -20,6 +20,13 @@ struct ConfigurationValue {
         report.warn(message, path: keyPath, at: location)
     }
 
+    /// Reports a valid value with which traffic that the previous release served is now rejected.
+    ///
+    /// The message says what changes, and gives a step that the previous release accepts.
+    func reportUpgradeStep(_ message: String) {
+        report.addUpgradeStep(message, path: keyPath, at: location)
+    }
+
     /// Warns if the node could not create the log file or Unix socket that this value names.
     func warnIfNotWritable(_ path: String) {
         guard let problem = report.host.checkPathWritable(path) else { return }

@@ -20,6 +20,7 @@ final class ValidationReport {
     /// The errors, in the order in which they were found.
     private(set) var errors: [ConfigurationError] = []
     private(set) var warnings: [ConfigurationError] = []
+    private(set) var upgradeSteps: [ConfigurationError] = []
     /// Warnings that are reported only if there are no errors.
     private var deferredWarnings: [ConfigurationError] = []
     /// The regexes to validate after parsing, each with its key path and source location.
@@ -100,6 +101,13 @@ final class ValidationReport {
     /// Adds a warning that is given only if there are no errors.
     func warnUnlessErrors(_ message: String, path: String, at location: SourceLocation) {
         deferredWarnings.append(makeWarning(message, path: path, at: location))
+    }
+
+    func addUpgradeStep(_ message: String, path: String, at location: SourceLocation) {
+        guard host.isUpgrading else { return }
+        let isShared: Bool = rollout.map { location.fileIndex >= $0.firstSource } ?? false
+        let note: String = isShared ? " (in the shared configuration: change it with apus rollout)" : ""
+        upgradeSteps.append(makeWarning(message + note, path: path, at: location))
     }
 
     private func makeWarning(_ message: String, path: String, at location: SourceLocation) -> ConfigurationError {

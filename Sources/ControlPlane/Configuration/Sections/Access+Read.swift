@@ -38,12 +38,6 @@ struct AccessSettings: Sendable, Equatable {
             oidc.jwt = nil
             authentication = .oidc(oidc)
         }
-        if presentKeys == ["jwt"], !isOIDC, case .oidc(let oidc) = inherited.authentication, !oidc.allowRules.isEmpty {
-            section.field("jwt")?.reportWarning(
-                "allows every valid JWT, because it replaces the listener's 'openid' and its 'allow'; "
-                    + "add 'openid: {}' to keep them, or 'openid: off' to confirm"
-            )
-        }
         if presentKeys == ["openid", "jwt"], let field = section.field("jwt") {
             let tokens = field.isOff ? nil : Route.JWTAuth.read(field)
             if case .oidc(var oidc) = authentication {
@@ -53,8 +47,42 @@ struct AccessSettings: Sendable, Equatable {
                 authentication = .token(tokens)
             }
         }
+        if case .oidc(let oidc) = inherited.authentication, !oidc.allowRules.isEmpty {
+            restrictTokens(section, by: oidc.policy)
+        }
         if let field = section.field("cors") { cors = field.isOff ? nil : Route.CORS.read(field) }
         addsRequestID = section.boolean("request_id") ?? addsRequestID
+    }
+
+    /// Applies the listener's `allow` to the route's own `jwt`, unless the route's `openid` decides who is admitted.
+    private mutating func restrictTokens(_ section: ConfigurationSection, by policy: Route.OIDC.Policy) {
+        guard let field = section.field("jwt"), !field.isOff else { return }
+        let openid: ConfigurationValue? = section.field("openid")
+        switch authentication {
+        case .token(var tokens) where openid == nil:
+            guard tokens.mayHaveIssuer(of: policy) else {
+                return field.reportWarning(
+                    "allows every valid JWT, because the listener's 'allow' is for another issuer; "
+                        + "add 'openid: {}' to apply it, or 'openid: off' to confirm"
+                )
+            }
+            tokens.inheritedPolicy = policy
+            authentication = .token(tokens)
+            field.reportUpgradeStep(
+                "now admits only the users of the listener's 'allow'; add 'openid: off' to admit every valid token"
+            )
+        case .oidc(var oidc) where openid?.entry("issuer") != nil && openid?.entry("allow") == nil:
+            let isSameIssuer: Bool = policy.covers(issuer: oidc.client.issuer)
+            let inherited: Route.OIDC.Policy = isSameIssuer ? oidc.policy : policy
+            oidc.jwt?.inheritedPolicy = inherited
+            authentication = .oidc(oidc)
+            if !isSameIssuer, oidc.jwt?.mayHaveIssuer(of: policy) == true {
+                field.reportUpgradeStep(
+                    "now applies the listener's 'allow' to that issuer's tokens; set 'allow' in this route's 'openid'"
+                )
+            }
+        default: break
+        }
     }
 
     private static func readAuthentication(
@@ -96,6 +124,12 @@ struct AccessSettings: Sendable, Equatable {
             route.responseHeaders.addRequestID()
         }
         return route
+    }
+}
+
+extension Route.JWTAuth {
+    fileprivate func mayHaveIssuer(of policy: Route.OIDC.Policy) -> Bool {
+        issuers.isEmpty || issuers.contains(where: policy.covers)
     }
 }
 

@@ -104,6 +104,7 @@ extension Route.JWTAuth {
             jwksLocation: keyLocation ?? .file(""),
             issuers: readStringList("issuer", "issuers"),
             audiences: readStringList("audience", "audiences"),
+            acceptsAnyAudience: readAnyAudience(section),
             leeway: section.duration("leeway") ?? .seconds(60),
             tokenCookie: section.readOptional("cookie") { field in
                 guard let name = field.text(expecting: "the name of a cookie"), NameSyntax.isHTTPToken(name) else {
@@ -125,6 +126,19 @@ extension Route.JWTAuth {
             claimHeaders: section.field("claim_headers")?.parseClaimHeaders() ?? []
         )
         return keyLocation == nil ? nil : tokens
+    }
+
+    private static func readAnyAudience(_ section: ConfigurationSection) -> Bool {
+        let acceptsAny: Bool? = section.boolean("any_audience")
+        if acceptsAny == true {
+            section.field("audience")?.reportError("'audience' and 'any_audience' are mutually exclusive; keep one")
+        } else if acceptsAny == nil, section.field("audience") == nil {
+            section.field.reportUpgradeStep(
+                "now rejects tokens that have an audience (aud); list the audiences of your tokens in 'audience', "
+                    + "unless they have none"
+            )
+        }
+        return acceptsAny ?? false
     }
 
     private static func readJWKSLocation(_ section: ConfigurationSection) -> Route.JWKSLocation? {

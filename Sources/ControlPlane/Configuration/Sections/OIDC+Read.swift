@@ -6,28 +6,44 @@ extension Route.OIDC {
         "code_challenge_method", "request", "request_uri",
     ]
 
-    /// Parses `openid`; a route without its own OIDC client inherits `listenerSettings`, the listener's settings, and may override
-    /// its rules.
+    /// Parses `openid`.
+    ///
+    /// A route without its own OIDC client inherits all of `listenerSettings`. One with its own client at the same
+    /// issuer inherits only `allow`.
     static func read(_ field: ConfigurationValue, inheriting listenerSettings: Self?) -> Self? {
         guard let section = ConfigurationSection(field, RouteKeys.oidcClient + RouteKeys.oidcRules) else { return nil }
         let hasOwnClient = listenerSettings == nil || RouteKeys.oidcClient.contains { section.field($0.name) != nil }
         var settings = hasOwnClient ? readClient(section).map { Self(client: $0) } : listenerSettings
-        let allowed = section.field("allow")?.list(of: "conditions", limit: 64).compactMap(AllowRule.read)
+        let allowed: [AllowRule]? = section.field("allow").map {
+            $0.isOff ? [] : $0.list(of: "conditions", limit: 64).compactMap(AllowRule.read)
+        }
         let groupsClaim = section.readOptional("groups_claim") {
             $0.text(expecting: "the name of a claim, such as groups")
         }
         let headers = section.field("claim_headers")?.parseClaimHeaders()
-        if hasOwnClient, allowed == nil, listenerSettings?.allowRules.isEmpty == false {
-            field.reportWarning(
-                "admits every user of the provider, because a route with its own client does not inherit the listener's "
-                    + "'allow'; repeat 'allow' here, or move it from the listener to the routes that need it"
-            )
+        if hasOwnClient, allowed == nil, let policy = listenerSettings?.policy, !policy.allowRules.isEmpty {
+            settings?.inherit(policy, at: field)
         }
         if let allowed { settings?.allowRules = allowed }
         if let groupsClaim { settings?.groupsClaim = groupsClaim }
         if let headers { settings?.claimHeaders = headers }
         if let isAssumed = section.boolean("assume_email_verified") { settings?.assumesEmailVerified = isAssumed }
         return settings
+    }
+
+    private mutating func inherit(_ policy: Policy, at field: ConfigurationValue) {
+        guard policy.covers(issuer: client.issuer) else {
+            return field.reportWarning(
+                "admits every user of this provider, because the listener's 'allow' is for another issuer; "
+                    + "set 'allow' here, or 'allow: off' to confirm"
+            )
+        }
+        (allowRules, groupsClaim) = (policy.allowRules, policy.groupsClaim)
+        assumesEmailVerified = policy.assumesEmailVerified
+        field.reportUpgradeStep(
+            "now admits only the users of the listener's 'allow'; set 'allow' here, or move it from the listener to "
+                + "the routes that need it"
+        )
     }
 
     private static func readClient(_ section: ConfigurationSection) -> Client? {

@@ -161,7 +161,7 @@ enum RouteKeys {
         Key("post_logout_url", .url, .rollouts), Key("login_parameters", .named(.text), .rollouts),
     ]
     static let oidcRules: [Key] = [
-        Key("allow", .list(.section(oidcAllow)), .rollouts), Key("groups_claim", .text, .rollouts),
+        Key("allow", .either(.off, .list(.section(oidcAllow))), .rollouts), Key("groups_claim", .text, .rollouts),
         Key("claim_headers", .named(.text), .rollouts), Key("assume_email_verified", .boolean, .rollouts),
     ]
     static let oidcAllow: [Key] = [
@@ -170,7 +170,8 @@ enum RouteKeys {
     ]
     static let jwt: [Key] = [
         Key("jwks_file", .file, .rollouts), Key("jwks_url", .url, .rollouts), Key("issuer", .list(.text), .tenants),
-        Key("audience", .list(.text), .tenants), Key("leeway", .duration(.zero ... .seconds(3_600)), .tenants),
+        Key("audience", .list(.text), .tenants), Key("any_audience", .boolean, .tenants),
+        Key("leeway", .duration(.zero ... .seconds(3_600)), .tenants),
         Key("cookie", .text, .tenants), Key("query", .text, .tenants), Key("claim_headers", .named(.text), .tenants),
     ]
     static let cors: [Key] =

@@ -17,6 +17,8 @@ package enum JWTError: Error, Sendable, Equatable, CaseIterable {
     case notYetValid
     case wrongIssuer
     case wrongAudience
+    /// The token has an audience, and none is accepted.
+    case unexpectedAudience
 
     /// A description of why the token was rejected, for logs.
     package var message: String {
@@ -29,6 +31,7 @@ package enum JWTError: Error, Sendable, Equatable, CaseIterable {
         case .notYetValid: "the token is not valid yet"
         case .wrongIssuer: "the token's issuer does not match"
         case .wrongAudience: "the token's audience does not match"
+        case .unexpectedAudience: "the token has an audience, but jwt.audience is not set"
         }
     }
 }
@@ -37,12 +40,12 @@ package enum JWTError: Error, Sendable, Equatable, CaseIterable {
 package struct JWTValidationRules: Sendable, Equatable {
     /// Accepted issuers (`iss`); empty for all.
     package var acceptedIssuers: [String]
-    /// Accepted audiences (`aud`), of which a token must name one; empty for all.
-    package var acceptedAudiences: [String]
+    /// Accepted audiences (`aud`), of which a token must name one; empty for tokens without an audience, nil for all.
+    package var acceptedAudiences: [String]?
     /// The allowed clock skew in seconds.
     package var leewaySeconds: Int
 
-    package init(issuers: [String] = [], audiences: [String] = [], leewaySeconds: Int = 0) {
+    package init(issuers: [String] = [], audiences: [String]? = nil, leewaySeconds: Int = 0) {
         self.acceptedIssuers = issuers
         self.acceptedAudiences = audiences
         self.leewaySeconds = leewaySeconds
@@ -101,9 +104,13 @@ package struct VerifiedJWT: Sendable, Equatable {
         if !rules.acceptedIssuers.isEmpty, !rules.acceptedIssuers.contains(claims["iss"]?.string ?? "") {
             throw .wrongIssuer
         }
-        if !rules.acceptedAudiences.isEmpty {
-            let audiences = claims["aud"]?.asStringList ?? []
-            guard rules.acceptedAudiences.contains(where: { audiences.contains($0) }) else { throw .wrongAudience }
+        guard let accepted = rules.acceptedAudiences else { return }
+        let audience: JSONValue = claims["aud"] ?? .null
+        if accepted.isEmpty {
+            // RFC 7519 section 4.1.3. Some providers write an empty claim for a token without an audience.
+            guard [.null, .list([]), .string("")].contains(audience) else { throw .unexpectedAudience }
+        } else if !audience.asStringList.contains(where: accepted.contains) {
+            throw .wrongAudience
         }
     }
 

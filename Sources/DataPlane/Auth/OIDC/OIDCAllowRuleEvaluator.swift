@@ -7,16 +7,16 @@ package struct OIDCAllowRuleEvaluator {
     private static let maxRulesInDenialMessage = 8
 
     private let claims: JWTClaims
-    private let settings: Route.OIDC
+    private let policy: Route.OIDC.Policy
 
-    package init(_ claims: JWTClaims, settings: Route.OIDC) { (self.claims, self.settings) = (claims, settings) }
+    package init(_ claims: JWTClaims, policy: Route.OIDC.Policy) { (self.claims, self.policy) = (claims, policy) }
 
     /// The log message that names the user and the claim that fails each rule; nil if access is allowed.
     ///
     /// The message omits claim values, which may be confidential.
     package var denialMessage: String? {
-        let failures = settings.allowRules.compactMap(firstFailedCondition)
-        guard !failures.isEmpty, failures.count == settings.allowRules.count else { return nil }
+        let failures = policy.allowRules.compactMap(firstFailedCondition)
+        guard !failures.isEmpty, failures.count == policy.allowRules.count else { return nil }
         var reasons = failures.prefix(Self.maxRulesInDenialMessage).enumerated().map {
             "allow[\($0.offset)].\($0.element)"
         }
@@ -28,7 +28,7 @@ package struct OIDCAllowRuleEvaluator {
     /// Returns why the user fails an `allow` rule, as `key: reason` for the first unmet condition; nil if the user
     /// passes.
     private func firstFailedCondition(of rule: Route.OIDC.AllowRule) -> String? {
-        if let reason = claimMismatchReason(forClaim: settings.groupsClaim, allowedValues: rule.groups) {
+        if let reason = claimMismatchReason(forClaim: policy.groupsClaim, allowedValues: rule.groups) {
             return "groups: \(reason)"
         }
         if let reason = emailMismatchReason(allowedValues: rule.emails, domainOnly: false) {
@@ -64,7 +64,7 @@ package struct OIDCAllowRuleEvaluator {
             return "claim 'email' matches none of the allowed values"
         }
         guard let isVerified = claims.isEmailVerified else {
-            return settings.assumesEmailVerified ? nil : "claim 'email_verified' is missing"
+            return policy.assumesEmailVerified ? nil : "claim 'email_verified' is missing"
         }
         return isVerified
             ? nil : "claim '\(claims["email_verified"] == nil ? "xms_edov" : "email_verified")' is not true"

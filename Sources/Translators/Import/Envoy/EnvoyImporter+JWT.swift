@@ -96,7 +96,11 @@ extension EnvoyImporter {
         guard !settings.isEmpty else { return nil }
         settings["issuer"] = provider["issuer"]?.text.map { .text($0) }
         let names = (audiences?.elements ?? []).compactMap(\.text)
-        if !names.isEmpty { settings["audience"] = .list(names.map { .text($0) }) }
+        if names.isEmpty {
+            settings["any_audience"] = "true"
+        } else {
+            settings["audience"] = .list(names.map { .text($0) })
+        }
         settings["leeway"] = provider["clock_skew_seconds"]?.text.map { .text("\($0)s") }
         settings["cookie"] = provider["from_cookies"]?.elements.first?.text.map { .text($0) }
         settings["query"] = provider["from_params"]?.elements.first?.text.map { .text($0) }

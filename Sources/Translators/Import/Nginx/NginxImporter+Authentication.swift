@@ -85,6 +85,7 @@ extension NginxImporter {
         } else {
             return .unusable(directive, advice: "no usable signing keys: set jwt.jwks_file or jwt.jwks_url")
         }
+        settings["any_audience"] = "true"
         settings["leeway"] = scope.lastDirective("auth_jwt_leeway").flatMap {
             DirectiveValueConverter.nginxDuration.convert($0.arguments)
         }

@@ -49,7 +49,7 @@ struct JWTAccessTests {
         let path = try directory.write("keys.json", Self.keys)
         let backend = try Backend.responding()
         let routes = [
-            "{match: {path: /a}, jwt: {jwks_file: \"\(path)\", cookie: session}, pool: main}",
+            "{match: {path: /a}, jwt: {jwks_file: \"\(path)\", cookie: session, audience: web}, pool: main}",
             "{match: {path: /b}, jwt: {jwks_file: \"\(path)\", cookie: session, audience: other}, pool: main}",
         ]
         try await serve(routes: routes, pools: ["main": backend]) { (node: RunningNode) async throws in
@@ -71,7 +71,7 @@ struct JWTAccessTests {
             listeners:
               web:
                 address: "127.0.0.1:0"
-                jwt: {jwks_file: "\(path)", query: t, claim_headers: {x-user: sub}}
+                jwt: {jwks_file: "\(path)", audience: api, query: t, claim_headers: {x-user: sub}}
                 routes:
                   - {match: {path: /open}, jwt: off, pool: main}
                   - {request_headers: {set: {x-q: "${query|-}"}}, pool: main}
@@ -109,7 +109,7 @@ struct JWTAccessTests {
         let routes = [
             route("/a", "audience: api, claim_headers: {x-user: sub}"),
             route("/b", "audience: api, claim_headers: {x-user: iss}"),
-            route("/c", "audience: other"), route("/d", "issuer: api"),
+            route("/c", "audience: other"), route("/d", "audience: api, issuer: api"),
         ]
         try await serve(routes: routes, pools: ["main": backend, "keys": keys]) { (node: RunningNode) async throws in
             let client = try node.client()

@@ -54,7 +54,8 @@ struct OIDCLoginTests {
         defer { site.end() }
         let keys = try site.directory.write("keys", site.provider.keySet)
         let routes = "routes: [{match: {path: /people}, jwt: off, pool: main}, {pool: main}]"
-        let yaml = site.yaml("\(site.openID("allow: {groups: ops}")), jwt: {jwks_file: \(keys)}, \(routes)")
+        let jwt = "jwt: {jwks_file: \(keys), audience: site}"
+        let yaml = site.yaml("\(site.openID("allow: {groups: ops}")), \(jwt), \(routes)")
         try await serve(yaml: yaml) { (node: RunningNode) async throws in
             let (browser, client) = (MockBrowser(site.provider, at: node), try node.client())
             let bearer = "Authorization: Bearer \(site.provider.token())"

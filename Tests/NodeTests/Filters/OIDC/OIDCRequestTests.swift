@@ -33,7 +33,7 @@ import Testing
         defer { site.end() }
         site.provider.change { $0.claims["email_verified"] = "\(isVerified)" }
         let keys = try site.directory.write("keys.json", site.provider.keySet)
-        let jwt = "jwt: {jwks_file: \(keys), claim_headers: {X-Email: email, x-contact: email}}"
+        let jwt = "jwt: {jwks_file: \(keys), audience: site, claim_headers: {X-Email: email, x-contact: email}}"
         try await serve(yaml: site.yaml("\(site.openID()), \(jwt), pool: main")) { (node: RunningNode) async throws in
             #expect(try node.client().get("/", "Authorization: Bearer \(site.provider.token())").status == 200)
             let request = try #require(site.backend.requests.last)

@@ -136,6 +136,8 @@ struct JWTAuthenticator: Authenticator {
     ///
     /// Their `allow` rules also apply to bearer tokens.
     private let oidc: Route.OIDC?
+    /// The listener's `allow` rules, which take the place of those in ``oidc`` and apply to one issuer.
+    private let inheritedPolicy: Route.OIDC.Policy?
     /// A digest of the validation rules and claim headers.
     ///
     /// It is part of each token's auth cache key, because routes with different rules may share JWT signing keys.
@@ -144,7 +146,7 @@ struct JWTAuthenticator: Authenticator {
 
     /// Loads the JWT signing keys through `authCache`, and throws if the key file is invalid.
     init(_ settings: Route.JWTAuth, authCache: AuthResultCache, beside oidc: Route.OIDC? = nil) throws {
-        (self.authCache, self.oidc) = (authCache, oidc)
+        (self.authCache, self.oidc, self.inheritedPolicy) = (authCache, oidc, settings.inheritedPolicy)
         switch settings.jwksLocation {
         case .file(let path):
             let file = try authCache.loadAuthFile(path) { try CredentialFileValidator.parseJWKSFile($0, path) }
@@ -157,18 +159,20 @@ struct JWTAuthenticator: Authenticator {
         }
         self.validationRules = JWTValidationRules(
             issuers: settings.issuers,
-            audiences: settings.audiences,
+            audiences: settings.acceptsAnyAudience ? nil : settings.audiences,
             leewaySeconds: Int(settings.leeway.components.seconds)
         )
         self.cookieName = settings.tokenCookie.map { Array($0.utf8) }
         self.claimHeaders = settings.claimHeaders
         // Add a random value to the cache key, so that results that depend on `openid` rules are not shared with other
         // authenticators.
-        let own = oidc == nil ? [] : ["\(UInt64.random(in: .min ... .max))"]
+        let own = oidc == nil && settings.inheritedPolicy == nil ? [] : ["\(UInt64.random(in: .min ... .max))"]
         let lists = [settings.issuers, settings.audiences, self.claimHeaders.flatMap { [$0.name, $0.value] }, own]
         self.validationRulesDigest = authCache.cacheKey(
             credentialKind: "rules",
-            components: ["\(self.validationRules.leewaySeconds)"].map { Array($0.utf8) }
+            components: ["\(self.validationRules.leewaySeconds)", "\(settings.acceptsAnyAudience)"].map {
+                Array($0.utf8)
+            }
                 + lists.flatMap { list in [Array("\(list.count)".utf8)] + list.map { Array($0.utf8) } }
         )
     }
@@ -198,14 +202,17 @@ struct JWTAuthenticator: Authenticator {
             credentialKind: "token",
             components: [Array("\(keys.generation)".utf8), self.validationRulesDigest, text]
         )
-        return PresentedCredential(cacheKey: key, client: AuthenticatedClient()) {
+        return PresentedCredential(cacheKey: key, client: AuthenticatedClient()) { [inheritedPolicy] in
             let now = Int(WallClock.unixSeconds)
             do throws(JWTError) {
                 let token = try VerifiedJWT(text, keys: keys.content, rules: rules, now: now)
                 let left =
                     token.expiresAtUnixSeconds.map { $0 + Double(rules.leewaySeconds) - Double(now) }
                     ?? Self.cacheLifetimes.validSeconds
-                if let oidc, let denial = OIDCAllowRuleEvaluator(token.claims, settings: oidc).denialMessage {
+                if let policy = inheritedPolicy ?? oidc?.policy,
+                    inheritedPolicy == nil || policy.covers(issuer: token.claims["iss"]?.string ?? ""),
+                    let denial = OIDCAllowRuleEvaluator(token.claims, policy: policy).denialMessage
+                {
                     return (.invalid(denial), Self.cacheLifetimes.invalidNanoseconds)
                 }
                 var lines: [RawHeader] = claims.compactMap { claim in

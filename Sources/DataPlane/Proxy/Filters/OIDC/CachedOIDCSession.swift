@@ -26,7 +26,7 @@ final class CachedOIDCSession: Sendable {
         (self.expiry, self.refreshTimes) = (session.expiresAt, session.tokenRefreshDeadlines)
         let claims = JWTClaims(json: session.claimsJSON)
         self.client = claims.map { AuthenticatedClient($0.backendHeaders(for: rules), fallback: $0.displayName) }
-        self.accessDeniedReason = claims.flatMap { OIDCAllowRuleEvaluator($0, settings: rules).denialMessage }
+        self.accessDeniedReason = claims.flatMap { OIDCAllowRuleEvaluator($0, policy: rules.policy).denialMessage }
     }
 
     /// The approximate memory that the session takes.
