@@ -14,7 +14,15 @@ struct PEMText {
             throw TLSFileError(file, "is binary or mixes encodings; save it as UTF-8 text in PEM format")
         }
         self.file = file
-        self.bytes = text.lines.map { $0.drop { $0 <= 0x20 } }.filter { !$0.isEmpty }.flatMap { $0 + [0x0A] }
+        self.bytes = text.lines.flatMap(Self.parts).filter { !$0.isEmpty }.flatMap { $0 + [0x0A] }
+    }
+
+    /// Splits a line after an `END` marker, where `cat` continues if a file has no final newline.
+    private static func parts(of indented: ArraySlice<UInt8>) -> [ArraySlice<UInt8>] {
+        let line: ArraySlice<UInt8> = indented.drop { $0 <= 0x20 }
+        guard line.starts(with: "-----END ".utf8), let end = line.dropFirst(5).firstRange(of: "-----".utf8)?.upperBound
+        else { return [line] }
+        return [line[..<end], line[end...].drop { $0 <= 0x20 || $0 >= 0x80 }]
     }
 
     /// Parses the certificates, and throws unless all are valid and there is at least one.

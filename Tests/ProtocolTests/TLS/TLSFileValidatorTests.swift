@@ -29,6 +29,8 @@ struct TLSFileValidatorTests {
             let files: [(text: String, count: Int)] = [
                 (clean + "  " + clean.replacing("\n", with: "\n  "), 2),
                 (String(repeating: "\u{FEFF}" + clean.replacing("\n", with: "\r\n"), count: 2), 2),
+                (String(clean.dropLast()) + clean, 2), (String(clean.dropLast()) + "\u{FEFF}" + clean, 2),
+                (String(clean.dropLast()) + "subject=CN = a\n" + clean, 2),
                 (clean + "# " + clean, 1),
             ]
             for file in files {
@@ -44,7 +46,7 @@ struct TLSFileValidatorTests {
             let clean = try PrivateDirectory.text(at: issued.certificate)
             let utf16 = Array("\u{FEFF}\(clean)".utf16).withUnsafeBytes { Array($0) }
             let texts = [
-                String(clean.dropLast()) + clean, clean + clean.replacing("\n", with: " "),
+                clean + clean.replacing("\n", with: " "),
                 clean + clean.replacing("-----BEGIN", with: "\u{2014}BEGIN"),
             ]
             #expect(try PEMText(utf16, file: "a").certificates().count == 1)

@@ -96,7 +96,8 @@ package final class VariableMapTable: Sendable {
                 "\(path): is larger than \(self.maxFileSize >> 20) MiB; split it into several map files"
             )
         }
-        guard let text = TextFile(content.bytes) else {
+        // A stored rollout may have NUL in a comment or key. The parser rejects it in values.
+        guard let text = TextFile(content.bytes, allowsNUL: true) else {
             throw VariableMapLoadError("\(path): \(TextFile.encodingError)")
         }
         do throws(VariableMapLoadError) {

@@ -13,10 +13,12 @@ package struct TextFile: Sendable {
     package let bytes: [UInt8]
 
     /// Returns nil for invalid UTF-16 or UTF-32, and for NUL characters, as when UTF-16 was appended to UTF-8.
-    package init?(_ contents: [UInt8]) {
+    ///
+    /// `allowsNUL` leaves those characters to the caller.
+    package init?(_ contents: [UInt8], allowsNUL: Bool = false) {
         let bytes: [UInt8]? =
             Self.encoding(of: contents).name == .utf8 ? contents : Self.decode(contents).map { Array($0.utf8) }
-        guard let bytes, !bytes.contains(0) else { return nil }
+        guard let bytes, allowsNUL || !bytes.contains(0) else { return nil }
         self.bytes = bytes.starts(with: Self.byteOrderMark) ? Array(bytes.dropFirst(Self.byteOrderMark.count)) : bytes
     }
 
