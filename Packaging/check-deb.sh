@@ -61,9 +61,10 @@ check_copyright() {
     "$APUS_ROOT/Packaging/copyright.py" --check || die "debian/copyright does not match the linked libraries"
 }
 
-# The package must contain every file that the README links to.
+# The package must contain its news, and every file that the README links to.
 check_manual() {
     local directory=$WORK/package/usr/share/doc/apus page
+    zcmp --silent "$directory/NEWS.Debian.gz" "$APUS_ROOT/debian/NEWS" || die "debian/NEWS is missing from the package"
     while read -r page; do
         [[ -e $directory/$page ]] || die "the README links to $page, which is missing from the package"
     done < <(grep --only-matching --perl-regexp '\]\(\K[^)#:]+(?=[)#])' "$directory/README.md" | sort --unique)

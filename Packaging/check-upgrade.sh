@@ -87,9 +87,9 @@ both_report() {
     done
 }
 
-# Rolls out a listener that responds with $1.
+# Rolls out a listener that responds with $1, and has the additional keys in $2.
 roll_out() {
-    on sh -c 'cat >/srv/site.yaml' <<<"listeners: {shared: {address: '127.0.0.1:0', routes: [{respond: {body: $1}}]}}"
+    on sh -c 'cat >/srv/site.yaml' <<<"listeners: {shared: {address: '127.0.0.1:0', routes: [{respond: {body: $1}}], ${2:-}}}"
     on apus rollout /srv/site.yaml --watch 0s --note "$1"
 }
 
@@ -113,6 +113,30 @@ check_shared_state() {
     expect "  and serve the last one" wait_until 10 both_respond 127.0.0.1 '^second 200$'
     expect "$1: both instances respond to a cluster-wide query" \
         wait_until 10 both_report /v1/cluster '[.members[].state] == ["alive", "alive"] and .silent + .older == []'
+}
+
+# Installs the package $1, and keeps the output in $WORK/install.log.
+install_package() {
+    on apt-get install --yes --allow-downgrades --option Dpkg::Options::=--force-confold "/srv/${1##*/}" >"$WORK/install.log" 2>&1
+}
+
+runs_new_program() {
+    [[ $(programs) == "$(on sha256sum /usr/bin/apus | cut -d ' ' -f 1)" && $(programs) != "$OLD_PROGRAM" ]]
+}
+
+# A stored rollout has `jwt` without `audience`, so the upgrade must wait for the administrator.
+check_upgrade_step() {
+    local keys="jwks_url: 'http://127.0.0.1:8000/keys'"
+    expect "the package of $REVISION installs again" install_package "$OLD"
+    expect "  and accepts jwt without audience" roll_out tokens "jwt: {$keys}"
+    expect "the new package installs over it" install_package "$DEB"
+    expect "  and prints the step" grep "site\.yaml:1:.*'audience'.*apus rollout" "$WORK/install.log"
+    expect "  and the command that finishes the upgrade" grep 'run: sudo /usr/libexec/apus/rolling-restart' "$WORK/install.log"
+    expect "  and leaves the old instances running" test "$(programs)" = "$OLD_PROGRAM"
+    expect "the old instances accept the step" roll_out audience "jwt: {$keys, audience: api}"
+    expect "  and no step is left" on runuser --user=apus -- apus check --upgrade
+    expect "the command finishes the upgrade" on /usr/libexec/apus/rolling-restart
+    expect "  and both instances run the new binary" runs_new_program
 }
 
 clone_revision "$REVISION"
@@ -149,9 +173,8 @@ for ((number = 1; number <= DOWNLOADS; number++)); do
         curl --silent --fail --output "/srv/large-$number" http://localhost/large
 done
 sleep 1
-expect "the new package installs over it" on apt-get install --yes --option Dpkg::Options::=--force-confold "/srv/${DEB##*/}"
-expect "both instances run the new binary" \
-    test "$(programs)" = "$(on sha256sum /usr/bin/apus | cut -d ' ' -f 1)" -a "$(programs)" != "$OLD_PROGRAM"
+expect "the new package installs over it" install_package "$DEB"
+expect "both instances run the new binary" runs_new_program
 expect "configuration and key are unchanged" test "$BEFORE" = "$(on sha256sum /etc/apus/apus.yaml /etc/apus/cluster.key)"
 expect "the configuration is valid" on runuser --user=apus -- apus check
 expect "the override still applies" test "$(answers_of)" = 8000
@@ -174,6 +197,7 @@ expect "the last rollout can be reverted" on apus rollout back
 expect "  and the first one is served" wait_until 10 both_respond 127.0.0.1 '^first 200$'
 expect "the ban can be lifted" on apus unban "$BANNED"
 expect "  and the client is served" wait_until 10 both_respond "$BANNED" '^first 200$'
+check_upgrade_step
 log "state stored by earlier releases"
 dpkg-deb --extract "$DEB" "$WORK/unpacked"
 APUS=$WORK/unpacked/usr/bin/apus "$APUS_ROOT/Integration/checks/stored-state/check.sh" || fail "the stored-state check passes"
