@@ -59,6 +59,7 @@ import Testing
             add: [.init(name: "b", value: "2")],
             remove: ["c"]
         )
+        expected.requestHeaders.removedVariants = .all
         expected.responseHeaders = .init(remove: ["server", "via"])
         expected.mirror = .init(poolIndex: 0, percent: 5, maxBodyBytes: 1_024)
         expected.timeouts = .init(response: .seconds(1), idle: .seconds(2), body: .seconds(3))

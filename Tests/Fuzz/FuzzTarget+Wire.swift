@@ -26,7 +26,7 @@ extension FuzzTarget {
         let (parser, backend) = (HeadParser(), HeadParser())
         guard case .complete(let length) = parser.parseRequest(input, limits: limits) else { return false }
         var client = EffectiveClientInfo(address: IPAddress("192.0.2.1"), isSecure: false)
-        if length.isMultiple(of: 2) { client.trustedHeaders = .forwarded }
+        if length.isMultiple(of: 2) { client.trustedHeaders = [.standard, .xForwardedHost] }
         _ = ForwardedClientResolver.resolveClient(parser, in: input, peer: client, trustedProxies: TrustedProxies())
         _ = RequestPath.normalized(parser.request.path.slice(of: input))
         withBytes("192.0.2.1") { name in

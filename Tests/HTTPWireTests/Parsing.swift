@@ -99,7 +99,8 @@ final class ParsedHead {
         var sender = EffectiveClientInfo(address: IPAddress(client), isSecure: scheme == "https")
         sender.trustedHeaders = trust
         if isPeerTrusted {
-            sender.trustedHeaders.formUnion(requestsCertificates ? .forwarded : [.forwarded, .clientCertificate])
+            sender.trustedHeaders.formUnion([.standard, .xForwardedHost, .forwarded, .others])
+            if !requestsCertificates { sender.trustedHeaders.insert(.clientCertificate) }
         }
         var rewrite = RequestHeadRewriteOptions(
             client: sender,
@@ -119,7 +120,13 @@ final class ParsedHead {
                 trustedProxies: nobody
             )
             rewrite.client.forwardedHostPort = resolved.forwardedHostPort
-            if let host = ForwardedClientResolver.forwardedHost(parser, in: guarded.bytes, trustedProxies: nobody) {
+            rewrite.client.isFromForwardedHeader = resolved.isFromForwardedHeader
+            if let host = ForwardedClientResolver.forwardedHost(
+                parser,
+                in: guarded.bytes,
+                client: resolved,
+                trustedProxies: nobody
+            ) {
                 rewrite.forwardedHost = host
             }
         }

@@ -152,7 +152,7 @@ extension Listener {
     ]
 
     /// Normalizes a header name, since many applications treat `_` and `.` as `-`.
-    static func normalizedHeaderName(_ name: String) -> String {
+    package static func normalizedHeaderName(_ name: String) -> String {
         name.lowercased().replacing("_", with: "-").replacing(".", with: "-")
     }
 }

@@ -18,16 +18,18 @@ package struct Listener: Sendable, Equatable {
     package var proxyProtocolSenders: [AddressRange] = []
     /// Whether a PROXY header with destination port 443 means that the client used HTTPS, as in ingress-nginx.
     package var infersHTTPSFromPROXYHeaderPort = false
-    /// Proxies whose `X-Forwarded-*` and `Forwarded` headers are trusted.
+    /// Proxies whose reports of the client's address and scheme are trusted.
     package var trustedProxies: [AddressRange] = []
     /// `trusted_hops`: the client's position in `X-Forwarded-For`, counted from the right, 1 to 64.
     ///
     /// Nil, the default, skips the addresses in ``trustedProxies`` instead.
     package var trustedHops: Int?
-    /// Which of `X-Forwarded-Port`, `X-Forwarded-Prefix` and `X-Real-IP` are accepted from trusted proxies.
+    /// The other headers that are accepted from trusted proxies.
     ///
     /// None by default, since many proxies pass these headers on from the client unchecked.
     package var trustedHeaders: [TrustedHeader] = []
+    /// The headers that are accepted from every peer, because an ingress ConfigMap does not name its proxies.
+    package var anyPeerHeaders: [TrustedHeader] = []
     /// The clients whose `PURGE` requests purge the cache (`purge_from`); if empty, the default, `PURGE` is forwarded.
     package var purgeClients: [AddressRange] = []
     package var clientIPHeader: ClientIPHeader?
@@ -94,13 +96,6 @@ package struct Listener: Sendable, Equatable {
         package var name: String
         /// `from`: the addresses of the CDN.
         package var senders: [AddressRange]
-    }
-
-    /// A forwarding header that is accepted from trusted proxies only if `trusted_headers` lists it.
-    package enum TrustedHeader: String, Sendable, CaseIterable {
-        case port = "x-forwarded-port"
-        case prefix = "x-forwarded-prefix"
-        case realIP = "x-real-ip"
     }
 
     /// Limits on client requests.

@@ -120,7 +120,7 @@ extension Route {
         /// The lowercase names of the headers to remove.
         package var remove: [String] = []
         /// Which alternative spellings, such as `X_User`, of the headers in ``set`` and ``remove`` are also removed;
-        /// nil for none.
+        /// nil for responses and for routes without `request_headers`.
         package var removedVariants: Variants?
         /// `remove_cookies`: the names of the request cookies to remove, and prefixes that end in `*`.
         package var removedCookies: [String] = []
@@ -131,7 +131,11 @@ extension Route {
             case all
             /// Only header name spellings with at least one dot, such as `X.User` for `X-User`.
             case dotted
+            case off
         }
+
+        /// The names of the headers that ``remove`` and ``set`` take out of a message.
+        package var droppedNames: [String] { self.remove + self.set.map(\.name) }
 
         package var isEmpty: Bool {
             self.set.isEmpty && self.add.isEmpty && self.remove.isEmpty && self.removedCookies.isEmpty

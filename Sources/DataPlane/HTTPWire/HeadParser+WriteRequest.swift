@@ -80,9 +80,9 @@ extension HeadParser {
     package func maxRewrittenRequestSize(_ rewrite: RequestHeadRewriteOptions) -> Int {
         // Editing cookies may add a space after each semicolon, so reserve the head's length a second time.
         let edited = rewrite.editsCookies ? headLength : 0
-        // The 480 bytes cover the added header names, separators, numbers and trace context, which total less than 410 bytes.
-        return headLength + edited + 2 * lastParseResults.pointee.request.authority.count + 2
-            * rewrite.clientAddress.count
+        // The 480 bytes cover the added header names, separators, numbers and trace context, which total less than 450 bytes.
+        return headLength + edited + 2 * lastParseResults.pointee.request.authority.count
+            + 3 * rewrite.clientAddress.count
             + 2 * rewrite.peerAddress.count + rewrite.forwardedHost.count + rewrite.viaHeaderValue.count
             + rewrite.fallbackHost.count + rewrite.clientCertificate.count + (rewrite.loopToken?.length ?? 0) + 480
             + (rewrite.changes?.maxAddedBytes ?? 0)

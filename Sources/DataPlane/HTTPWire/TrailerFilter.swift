@@ -72,18 +72,10 @@ enum TrailerFilter {
     private static func isForwardingHeader(_ name: UnsafeRawBufferPointer) -> Bool {
         switch name.count {
         case 3: ASCII.equals(name, "via")
-        case 9: ASCII.equals(name, "forwarded") || ASCII.equals(name, "x-real-ip")
         case 12: ASCII.equals(name, "proxy-status")
-        case 25: ASCII.equals(name, "strict-transport-security") || isXForwarded(name)
-        default: isXForwarded(name)
+        default:
+            KnownHeaderSet.forwardingHeaders.contains(KnownHeader(name))
+                || ASCII.equals(name, "strict-transport-security")
         }
-    }
-
-    /// Whether a name begins with `X-Forwarded-`, compared as ``HeaderNameSet`` does.
-    private static func isXForwarded(_ name: UnsafeRawBufferPointer) -> Bool {
-        let text: StaticString = "x-forwarded-"
-        let prefix = UnsafeRawBufferPointer(text)
-        guard name.count > prefix.count else { return false }
-        return zip(name, prefix).allSatisfy { HeaderNameSet.foldingCaseAndSeparators($0) == $1 }
     }
 }

@@ -26,7 +26,7 @@ struct ForwardedClientResolverTests {
         let text = "GET / HTTP/1.1\r\nHost: a\r\n" + headers.map { $0 + "\r\n" }.joined() + "\r\n"
         let head = try #require(ParsedHead(request: text))
         var peer = EffectiveClientInfo(address: peer.flatMap { IPAddress($0) }, port: 9)
-        peer.trustedHeaders = trust.union(.forwarded)
+        peer.trustedHeaders = trust.union(.standard)
         return ForwardedClientResolver.resolveClient(
             head.parser,
             in: head.guarded.bytes,

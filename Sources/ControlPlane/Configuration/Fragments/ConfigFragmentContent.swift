@@ -7,7 +7,7 @@ struct ConfigFragmentContent: Sendable {
     /// The TLS certificates from this container or Kubernetes object that passed validation.
     var certificates: [InMemoryCertificate] = []
     /// The PROXY protocol senders and trusted proxies of each listener, by listener name.
-    var downstreamProxiesByListener: [String: (acceptProxy: [AddressRange], trustedProxies: [AddressRange])] = [:]
+    var downstreamProxiesByListener: [String: ConfigMapProxies] = [:]
     var diagnostics: [DynamicConfigDiagnostic] = []
 
     /// The first placeholder index for the pools of a container or Kubernetes object, which get real indices when merged.
@@ -141,9 +141,7 @@ struct ConfigFragmentContent: Sendable {
             return []
         }
         if fragment.isWrittenByNodeOperator {
-            let section = ConfigurationSection(entry.field, keys: ["accept_proxy", "trusted_proxies"])
-            let ranges = { (key: String) in section?.field(key)?.addressRanges() ?? [] }
-            downstreamProxiesByListener[entry.name] = (ranges("accept_proxy"), ranges("trusted_proxies"))
+            downstreamProxiesByListener[entry.name] = ConfigMapProxies(entry.field)
             return []
         }
         let list = ConfigurationSection(entry.field, keys: ["routes"])?.requiredField(

@@ -174,9 +174,7 @@ struct MergedConfigFragments {
     private mutating func addDownstreamProxies(of parsed: ParsedConfigFragment, toListenerAt index: Int) {
         let before: Listener = configuration.listeners[index]
         guard let proxies = parsed.content.downstreamProxiesByListener[before.name] else { return }
-        configuration.listeners[index].proxyProtocolSenders += proxies.acceptProxy
-        if !proxies.acceptProxy.isEmpty { configuration.listeners[index].infersHTTPSFromPROXYHeaderPort = true }
-        configuration.listeners[index].trustedProxies += proxies.trustedProxies
+        proxies.add(to: &configuration.listeners[index])
         for list in configuration.listeners[index].openProxyLists where !before.openProxyLists.contains(list) {
             var warning: DynamicConfigDiagnostic = DynamicConfigDiagnostic(
                 origin: parsed.fragment.origin,

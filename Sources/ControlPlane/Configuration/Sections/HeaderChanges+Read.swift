@@ -24,7 +24,9 @@ extension Route.HeaderChanges {
             return name.lowercased()
         }
         if messageKind == .request {
-            changes.removedVariants = section.choice("remove_variants")
+            changes.removedVariants = section.read("remove_variants", default: Variants.all) {
+                $0.isOff ? .off : $0.keyword(oneOf: Variants.allCases.map(\.rawValue)).flatMap(Variants.init)
+            }
             if let list = section.field("remove_cookies") { changes.readRemovedCookies(list) }
         }
         let actions: [String] = ["set", "add", "remove"] + (messageKind == .request ? ["remove_cookies"] : [])

@@ -5,22 +5,20 @@ extension Listener {
         trustedProxies = section.field("trusted_proxies")?.addressRanges() ?? []
         trustedHops = section.integer("trusted_hops")
         // The ingress-nginx ConfigMap can supply the proxies.
-        if trustedHops != nil, trustedProxies.isEmpty,
-            section.field.report.dynamicSourcesByListener[name]?.contains(.kubernetes) != true
-        {
+        let lacksProxies: Bool =
+            trustedProxies.isEmpty && section.field.report.dynamicSourcesByListener[name]?.contains(.kubernetes) != true
+        if trustedHops != nil, lacksProxies {
             section.field("trusted_hops")?.reportError(
                 "has no effect without trusted_proxies; list the proxies that connect to this listener there"
             )
         }
         clientIPHeader = section.readOptional("client_ip_header", ClientIPHeader.read)
         guard let fields = section.field("trusted_headers") else { return }
-        let names = TrustedHeader.allCases.map(\.rawValue)
-        trustedHeaders = fields.list(of: "header names", limit: names.count)
-            .compactMap { $0.keyword(oneOf: names).flatMap(TrustedHeader.init) }
-        if trustedHeaders.contains(where: { $0.rawValue == clientIPHeader?.name }) {
+        trustedHeaders = TrustedHeader.readList(fields)
+        if let name = clientIPHeader?.name, trustedHeaders.contains(TrustedHeader(name)) {
             fields.reportError("would accept the client_ip_header from every trusted proxy; remove that header here")
         }
-        if trustedProxies.isEmpty {
+        if lacksProxies {
             fields.reportError("has no effect without trusted_proxies; list the proxies that send these headers there")
         }
     }

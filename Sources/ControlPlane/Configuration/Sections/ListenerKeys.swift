@@ -21,7 +21,7 @@ enum ListenerKeys {
         Key("accept_proxy", .networks, .rollouts, only: .http, .tcp),
         Key("trusted_proxies", .networks, .rollouts, only: .http),
         Key("trusted_hops", .integer(1...64), .rollouts, only: .http),
-        Key("trusted_headers", .list(.cases(Listener.TrustedHeader.self)), .rollouts, only: .http),
+        Key("trusted_headers", .list(.string("a header name such as x-forwarded-host")), .rollouts, only: .http),
         Key("client_ip_header", .section(clientIPHeader), .rollouts, only: .http),
         Key("via", .text, .rollouts, only: .http),
         Key("max_connections", .integer(.validConcurrencyLimits), .rollouts, only: .http, .tcp),

@@ -88,7 +88,7 @@ enum RouteKeys {
     ]
     static let requestHeaders: [Key] =
         headers + [
-            Key("remove_variants", .cases(Route.HeaderChanges.Variants.self), .tenants),
+            Key("remove_variants", .either(.off, .keyword(["all", "dotted"])), .tenants),
             Key("remove_cookies", .list(.text), .tenants),
         ]
     static let mirror: [Key] = [

@@ -8,7 +8,9 @@ package enum AllowedConfigurationKeys {
         Set(PoolKeys.backend.filter { $0.source == .backendLabels }.map(\.name))
 
     /// The keys that the ingress controller's ConfigMap may set.
-    static let forControllerConfigMap: Set<String> = keyPaths(in: "listeners: accept_proxy trusted_proxies")
+    static let forControllerConfigMap: Set<String> = keyPaths(
+        in: "listeners: accept_proxy trusted_headers trusted_proxies"
+    )
 
     /// The configuration keys that container labels and Kubernetes objects may set: none reads a local file, fetches a
     /// URL or affects the whole node.

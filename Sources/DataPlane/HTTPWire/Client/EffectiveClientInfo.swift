@@ -22,6 +22,8 @@ package struct EffectiveClientInfo: Equatable, Sendable, BitwiseCopyable {
     package var isForwarded: Bool = false
     /// Whether the address comes from the listener's `client_ip_header`.
     package var isFromClientIPHeader: Bool = false
+    /// Whether a trusted proxy describes the client in `Forwarded`, and not in `X-Forwarded-*`.
+    package var isFromForwardedHeader: Bool = false
 
     package init(address: IPAddress? = nil, port: UInt16 = 0, isSecure: Bool = false) {
         self.address = address
@@ -41,35 +43,52 @@ package struct EffectiveClientInfo: Equatable, Sendable, BitwiseCopyable {
     /// Always true for headers other than forwarding headers.
     package func trusts(_ header: KnownHeader) -> Bool {
         guard KnownHeaderSet.forwardingHeaders.contains(header) else { return true }
-        return switch header {
-        case .xForwardedUnderscored: false
-        case .xForwardedPort: trustedHeaders.contains(.xForwardedPort)
-        case .xForwardedPrefix: trustedHeaders.contains(.xForwardedPrefix)
-        case .xRealIP: trustedHeaders.contains(.xRealIP)
-        case .xForwardedClientCert: trustedHeaders.contains(.clientCertificate)
-        default: trustedHeaders.contains(.forwarded)
-        }
+        return !trustedHeaders.isDisjoint(with: TrustedForwardingHeaders(header))
     }
 }
 
 /// The set of forwarding headers accepted from a trusted proxy.
 package struct TrustedForwardingHeaders: OptionSet, Sendable, BitwiseCopyable {
-    package let rawValue: UInt8
+    package let rawValue: UInt16
 
-    package init(rawValue: UInt8) { self.rawValue = rawValue }
+    package init(rawValue: UInt16) { self.rawValue = rawValue }
 
-    /// `Forwarded`, `X-Forwarded-For`, `-Proto`, `-Host` and similar headers.
-    ///
-    /// Accepted from every trusted proxy.
-    package static let forwarded = Self(rawValue: 1)
+    package static var xForwardedFor: Self { Self(rawValue: 1) }
+    package static var xForwardedProto: Self { Self(rawValue: 2) }
+    package static var xForwardedHost: Self { Self(rawValue: 4) }
+    package static var xForwardedPort: Self { Self(rawValue: 8) }
+    package static var xForwardedPrefix: Self { Self(rawValue: 16) }
+    package static var xRealIP: Self { Self(rawValue: 32) }
     /// `X-Forwarded-Client-Cert`.
+    package static var clientCertificate: Self { Self(rawValue: 64) }
+    /// The whole `Forwarded` header, which backends then receive as the proxy sent it.
+    package static var forwarded: Self { Self(rawValue: 128) }
+    /// The client's address and scheme in `Forwarded`, if the request has no trusted `X-Forwarded-For`, `-Proto` or `-Host`.
+    package static var forwardedFallback: Self { Self(rawValue: 256) }
+    /// Headers without a member of their own, such as `X-Forwarded-User`.
     ///
-    /// Accepted if this node does not request client certificates itself.
-    package static let clientCertificate = Self(rawValue: 2)
-    /// `X-Forwarded-Port`, if listed in `trusted_headers`.
-    package static let xForwardedPort = Self(rawValue: 4)
-    /// `X-Forwarded-Prefix`, if listed in `trusted_headers`.
-    package static let xForwardedPrefix = Self(rawValue: 8)
-    /// `X-Real-IP`, if listed in `trusted_headers`.
-    package static let xRealIP = Self(rawValue: 16)
+    /// The caller must remove the unlisted ones from the request.
+    package static var others: Self { Self(rawValue: 512) }
+
+    /// The headers that every trusted proxy is expected to write itself.
+    package static var standard: Self { [.xForwardedFor, .xForwardedProto, .forwardedFallback] }
+}
+
+extension TrustedForwardingHeaders {
+    /// The member that admits a header; empty if none does.
+    fileprivate init(_ header: KnownHeader) {
+        self =
+            switch header {
+            case .xForwardedFor: .xForwardedFor
+            case .xForwardedProto: .xForwardedProto
+            case .xForwardedHost: .xForwardedHost
+            case .xForwardedPort: .xForwardedPort
+            case .xForwardedPrefix: .xForwardedPrefix
+            case .xRealIP: .xRealIP
+            case .xForwardedClientCert: .clientCertificate
+            case .forwarded: .forwarded
+            case .xForwardedOther: .others
+            default: []
+            }
+    }
 }

@@ -5,7 +5,7 @@ package enum ForwardedClientResolver {
 
     /// Resolves the client of the last parsed request, which came from a trusted proxy.
     ///
-    /// `Forwarded` (RFC 7239) is used only if `X-Forwarded-For`, `-Proto` and `-Host` are all absent, because a proxy
+    /// `Forwarded` (RFC 7239) is used only without a trusted `X-Forwarded-For`, `-Proto` or `-Host`, because a proxy
     /// that sets those may pass a spoofed `Forwarded` through.
     ///
     /// - Parameters:
@@ -20,8 +20,9 @@ package enum ForwardedClientResolver {
         peer: EffectiveClientInfo,
         trustedProxies: TrustedProxies
     ) -> EffectiveClientInfo {
-        let element = forwardedElementForClient(parser, in: bytes, trustedProxies: trustedProxies)
+        let element = forwardedElementForClient(parser, in: bytes, peer: peer, trustedProxies: trustedProxies)
         var client = peer
+        client.isFromForwardedHeader = element != nil
         if let endpoint = clientEndpoint(
             parser,
             in: bytes,
@@ -39,7 +40,8 @@ package enum ForwardedClientResolver {
         {
             client.forwardedDestinationPort = UInt16(String(decoding: port, as: UTF8.self)) ?? 0
         }
-        if let host = parser.firstValue(of: .xForwardedHost, in: bytes).map(firstListItem) ?? element?.host {
+        let host = peer.trusts(.xForwardedHost) ? parser.firstValue(of: .xForwardedHost, in: bytes) : nil
+        if let host = host.map(firstListItem) ?? element?.host {
             client.forwardedHostPort = port(of: host) ?? (client.isSecure ? 443 : 80)
         }
         return client
@@ -54,8 +56,14 @@ package enum ForwardedClientResolver {
         trustedProxies: TrustedProxies
     ) -> Bool {
         if hops.contains(peer.address) { return true }
-        guard !peer.trustedHeaders.isEmpty else { return false }
-        let element = forwardedElementForClient(parser, in: bytes, trustedProxies: trustedProxies, stoppingAt: hops)
+        guard peer.trusts(.xForwardedFor) else { return false }
+        let element = forwardedElementForClient(
+            parser,
+            in: bytes,
+            peer: peer,
+            trustedProxies: trustedProxies,
+            stoppingAt: hops
+        )
         let last = clientEndpoint(
             parser,
             in: bytes,
@@ -74,13 +82,17 @@ package enum ForwardedClientResolver {
         return end < 0 ? nil : UInt16(String(decoding: host[end...].dropFirst(), as: UTF8.self))
     }
 
-    /// The host and optional port from `Forwarded`; nil if missing or invalid.
+    /// The host and optional port from `Forwarded`; nil if missing, invalid or not trusted.
+    ///
+    /// `client` is the result of `resolveClient`.
     package static func forwardedHost(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
+        client: EffectiveClientInfo,
         trustedProxies: TrustedProxies
     ) -> UnsafeRawBufferPointer? {
-        guard let host = forwardedElementForClient(parser, in: bytes, trustedProxies: trustedProxies)?.host,
+        guard client.isFromForwardedHeader,
+            let host = forwardedElementForClient(parser, in: bytes, peer: client, trustedProxies: trustedProxies)?.host,
             let base = host.baseAddress,
             HostAndPortValidator.hostEnd(base, from: 0, to: host.count) > 0
         else { return nil }
@@ -106,7 +118,7 @@ package enum ForwardedClientResolver {
         {
             return endpoint
         }
-        guard parser.hasHeader(.xForwardedFor) else { return forwardedElement?.endpoint }
+        guard peer.trusts(.xForwardedFor), parser.hasHeader(.xForwardedFor) else { return forwardedElement?.endpoint }
         var walk = ProxyChainWalker(trusted: trustedProxies, stops: stops)
         for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
         where parser.header(index).knownHeader == .xForwardedFor {
@@ -119,10 +131,14 @@ package enum ForwardedClientResolver {
     private static func forwardedElementForClient(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
+        peer: EffectiveClientInfo,
         trustedProxies: TrustedProxies,
         stoppingAt stops: AddressSet? = nil
     ) -> ForwardedElement? {
-        let others = KnownHeaderSet(.xForwardedFor, .xForwardedProto, .xForwardedHost)
+        guard peer.trustedHeaders.contains(.forwardedFallback) else { return nil }
+        var others = KnownHeaderSet(.xForwardedFor, .xForwardedProto)
+        if peer.trusts(.xForwardedHost) { others.insert(.xForwardedHost) }
+        let trustsHost = peer.trusts(.xForwardedHost) || peer.trusts(.forwarded)
         guard !(0..<parser.headerCount).contains(where: { others.contains(parser.header($0).knownHeader) }) else {
             return nil
         }
@@ -136,6 +152,7 @@ package enum ForwardedClientResolver {
                 // the scheme and host.
                 found = element
                 found?.endpoint = walk.endpoint
+                if !trustsHost { found?.host = nil }
                 if !shouldContinue { return found }
             }
         }

@@ -8,6 +8,8 @@ extension HeadParser {
         headers.insert(.xForwardedFor)
         headers.insert(.forwarded)
         headers.insert(.xForwardedUnderscored)
+        if !rewrite.client.trusts(.xForwardedHost) { headers.insert(.xForwardedHost) }
+        if !rewrite.client.trusts(.xForwardedOther) { headers.insert(.xForwardedOther) }
         if !rewrite.client.trusts(.xForwardedPort) { headers.insert(.xForwardedPort) }
         if !rewrite.client.trusts(.xRealIP) { headers.insert(.xRealIP) }
         if !rewrite.client.trusts(.xForwardedClientCert) { headers.insert(.xForwardedClientCert) }
@@ -16,17 +18,28 @@ extension HeadParser {
         return headers
     }
 
-    /// Copies a trusted proxy's `Forwarded` header, if there is one, and appends a `for=` element with that proxy's address.
+    /// Writes `Forwarded` if a trusted proxy uses it, and appends a `for=` element with that proxy's address.
+    ///
+    /// Unless the whole header is trusted, it is reduced to the values that were taken from it.
     func writeForwardedHeader(
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ rewrite: RequestHeadRewriteOptions
     ) {
-        guard writeTrustedHeaderValues(of: .forwarded, &writer, base, rewrite, prefix: "Forwarded: ") else { return }
-        let isIPv6 = rewrite.peerAddress.contains(Octet.colon)
-        writer.write(isIPv6 ? "for=\"[" : "for=")
-        writer.write(rewrite.peerAddress)
-        writer.write(isIPv6 ? "]\"\r\n" : "\r\n")
+        if !writeTrustedHeaderValues(of: .forwarded, &writer, base, rewrite, prefix: "Forwarded: ") {
+            guard rewrite.client.isFromForwardedHeader else { return }
+            writer.write("Forwarded: ")
+            writer.writeForParameter(rewrite.clientAddress)
+            writer.write(rewrite.client.isSecure ? ";proto=https" : ";proto=http")
+            if !rewrite.forwardedHost.isEmpty {
+                writer.write(";host=\"")
+                writer.write(rewrite.forwardedHost)
+                writer.write("\"")
+            }
+            writer.write(", ")
+        }
+        writer.writeForParameter(rewrite.peerAddress)
+        writer.write("\r\n")
     }
 
     /// Writes X-Forwarded-Prefix: any prefix stripped by an earlier proxy, followed by the one this route strips.
@@ -71,5 +84,15 @@ extension HeadParser {
 
     private func firstIndex(of knownHeader: KnownHeader) -> Int? {
         (0..<headerCount).first { header($0).knownHeader == knownHeader }
+    }
+}
+
+extension ByteWriter {
+    /// Writes the `for` parameter of a `Forwarded` element (RFC 7239, section 6).
+    fileprivate mutating func writeForParameter(_ address: UnsafeRawBufferPointer) {
+        let isIPv6 = address.contains(Octet.colon)
+        write(isIPv6 ? "for=\"[" : "for=")
+        write(address)
+        if isIPv6 { write("]\"") }
     }
 }

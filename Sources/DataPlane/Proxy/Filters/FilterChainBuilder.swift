@@ -18,6 +18,7 @@ struct FilterChainBuilder {
         let limits = self.limiterFactory.makeLimits(listener.rateLimits, listener.clientLimit, bans: listener.banRules)
         var filters: [(any HTTPFilter)?] = [
             listener.clientIPHeader.map { ClientIPHeaderFilter(name: $0.name) },
+            TrustedHeaderFilter(names: listener.otherTrustedHeaders),
             listener.cors.map(CORSFilter.init),
             TokenRedactionFilter(parameters: derived.tokenQueryParameters),
             // ACME challenges bypass bans and limits, or certificate issuance could fail.

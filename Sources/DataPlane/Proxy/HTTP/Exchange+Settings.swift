@@ -14,8 +14,8 @@ extension Exchange {
             rawHead,
             client: connection.client,
             identity: connection.clientTLS,
-            trustedProxies: connection.client.trustedHeaders.isEmpty
-                ? nil : snapshot.settings.peerPolicy.trustedProxies,
+            trustedProxies: connection.client.trustedHeaders.contains(.xForwardedFor)
+                ? snapshot.settings.peerPolicy.trustedProxies : nil,
             maps: snapshot.mapEvaluator,
             identityHeaders: self.identity.headers ?? snapshot.identityHeaders,
             environment: self

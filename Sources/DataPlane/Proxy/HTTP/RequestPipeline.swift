@@ -192,6 +192,9 @@ struct RequestPipeline {
             {
                 exchange.identity.headers = IdentityHeaders(stripped, adding: names, .none)
             }
+            if let names = snapshot.settings.poolIdentityHeaders?.names(at: match.routePosition) {
+                exchange.identity.headers = IdentityHeaders(exchange.identityHeaders, adding: names, .none)
+            }
         }
         switch match.target {
         case .pool(let index):

@@ -18,6 +18,10 @@ struct ListenerSettings: Sendable {
     var filterChains: ListenerFilterChains
     /// The identity headers that are stripped from every request, or nil if no route uses identity headers.
     var strippedIdentityHeaders: HeaderNameSet?
+    /// The identity headers that routes strip because of other routes to their pools, or nil if there are none.
+    var poolIdentityHeaders: PoolIdentityHeaders.ByRoute?
+    /// The headers of `trusted_headers` that have no built-in meaning, which no trailer may imitate.
+    let otherTrustedHeaders: HeaderNameSet
     /// The router of a TCP listener; nil for other protocols.
     let tcpRouter: TCPRouter?
     var peerPolicy: PeerPolicy
@@ -91,6 +95,7 @@ struct ListenerSettings: Sendable {
         var cache: ResponseCache?
         /// Whether a route in the configuration file caches, possibly on a listener that is compiled later.
         var hasCachedRoute: Bool = false
+        var poolIdentityHeaders: PoolIdentityHeaders = PoolIdentityHeaders()
     }
 
     /// Compiles a listener's settings, and throws if a route is invalid.
@@ -131,6 +136,8 @@ struct ListenerSettings: Sendable {
         self.filterChains = filterOrder.chains(for: routes, responsePolicy: self.responsePolicy)
         let usesIdentity = !requirements.strippedIdentityHeaders.isEmpty || !requirements.identityHeaders.isEmpty
         self.strippedIdentityHeaders = usesIdentity ? HeaderNameSet(requirements.strippedIdentityHeaders) : nil
+        self.poolIdentityHeaders = limits.poolIdentityHeaders.byRoute(of: routes)
+        self.otherTrustedHeaders = HeaderNameSet(listener.otherTrustedHeaders)
         self.tcpRouter = listener.tcpRoutes.map { TCPRouter($0) }
         self.peerPolicy = PeerPolicy(listener)
         self.limitsAndTimeouts = ListenerLimits(listener)

@@ -63,6 +63,7 @@ final class ListenerSnapshot {
         settings.router = router
         settings.filterChains = ListenerFilterChains()
         settings.strippedIdentityHeaders = nil
+        settings.poolIdentityHeaders = nil
         settings.banEnforcer = nil
         settings.responsePolicy = nil
         let listener = PerLoopListenerState(ListenerSnapshot(settings, pools: self.pools))

@@ -16,6 +16,8 @@ final class NodeWideListenerResources: Sendable {
     let cache: ResponseCache
     /// Whether the configuration being compiled caches responses.
     private let hasCachedRoute: NIOLockedValueBox<Bool> = NIOLockedValueBox(false)
+    /// The identity headers of each pool in the configuration being compiled.
+    private let poolIdentityHeaders: NIOLockedValueBox<PoolIdentityHeaders> = NIOLockedValueBox(PoolIdentityHeaders())
     /// The addresses exempt from bans in the configuration being compiled.
     private let banExemptions = NIOLockedValueBox<[AddressRange]>([])
     /// The cache of verified passwords and tokens, kept across reloads.
@@ -47,6 +49,8 @@ final class NodeWideListenerResources: Sendable {
             listener.routes.contains { $0.isCached(under: listener.responseSettings) }
         }
         self.hasCachedRoute.withLockedValue { $0 = caches }
+        let identityHeaders = PoolIdentityHeaders(configuration)
+        self.poolIdentityHeaders.withLockedValue { $0 = identityHeaders }
     }
 
     /// Returns the node-wide limits and caches that all listeners share.
@@ -63,7 +67,8 @@ final class NodeWideListenerResources: Sendable {
             bans: (self.bans, self.banExemptions.withLockedValue { $0 }),
             oidcSessions: self.oidcSessions,
             cache: self.cache,
-            hasCachedRoute: self.hasCachedRoute.withLockedValue { $0 }
+            hasCachedRoute: self.hasCachedRoute.withLockedValue { $0 },
+            poolIdentityHeaders: self.poolIdentityHeaders.withLockedValue { $0 }
         )
     }
 

@@ -15,6 +15,8 @@ struct PeerPolicy: Sendable, Equatable {
     /// The proxies whose forwarding headers are trusted.
     let trustedProxies: TrustedProxies
     let trustedForwardingHeaders: TrustedForwardingHeaders
+    /// The forwarding headers that are accepted from all other peers; empty unless an ingress ConfigMap asks for them.
+    private let anyPeerHeaders: TrustedForwardingHeaders
     let clientIPResolver: ClientIPResolver?
     /// Whether `accept_proxy`, `client_ip_header` or trusted proxies are configured.
     let isBehindTrustedProxies: Bool
@@ -28,6 +30,7 @@ struct PeerPolicy: Sendable, Equatable {
             hops: listener.trustedHops.map { UInt8(clamping: $0) }
         )
         self.trustedForwardingHeaders = TrustedForwardingHeaders(listener)
+        self.anyPeerHeaders = TrustedForwardingHeaders(listener.anyPeerHeaders)
         self.clientIPResolver = listener.clientIPHeader.map {
             ClientIPResolver(name: $0.name, senders: AddressSet($0.senders))
         }
@@ -45,21 +48,33 @@ struct PeerPolicy: Sendable, Equatable {
 
     /// The forwarding headers that are trusted in a sender's requests.
     func trustedHeaders(from sender: IPAddress?) -> TrustedForwardingHeaders {
-        self.trustedProxies.contains(sender) ? self.trustedForwardingHeaders : []
+        self.trustedProxies.contains(sender) ? self.trustedForwardingHeaders : self.anyPeerHeaders
     }
 }
 
 extension TrustedForwardingHeaders {
     /// Creates the set of forwarding headers that a listener accepts from its trusted proxies.
     init(_ listener: Listener) {
-        self = .forwarded
+        self = Self(listener.trustedHeaders).union(.standard)
+        // A proxy that is known to write `X-Forwarded-For` may pass a visitor's `Forwarded` on.
+        if listener.trustedHeaders.contains(.addresses) { self.remove(.forwardedFallback) }
         // If this listener requests client certificates, never trust a proxy's `X-Forwarded-Client-Cert`.
-        if listener.tls?.clientCertificates == nil { self.insert(.clientCertificate) }
-        for field in listener.trustedHeaders {
-            switch field {
+        if listener.tls?.clientCertificates != nil { self.remove(.clientCertificate) }
+    }
+
+    fileprivate init(_ headers: [Listener.TrustedHeader]) {
+        self = []
+        for header in headers {
+            switch header {
+            case .addresses: self.insert(.xForwardedFor)
+            case .scheme: self.insert(.xForwardedProto)
+            case .host: self.insert(.xForwardedHost)
             case .port: self.insert(.xForwardedPort)
             case .prefix: self.insert(.xForwardedPrefix)
             case .realIP: self.insert(.xRealIP)
+            case .clientCertificate: self.insert(.clientCertificate)
+            case .forwarded: self.insert(.forwarded)
+            case .other: self.insert(.others)
             }
         }
     }

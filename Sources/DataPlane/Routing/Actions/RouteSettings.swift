@@ -9,6 +9,8 @@ package import HTTPWire
 package final class RouteSettings: Sendable {
     /// The changes to the forwarded request, if any.
     package let requestChanges: UpstreamRequestChanges?
+    /// The request headers that the route sets or removes, which a client must not supply as trailers either.
+    package let replacedRequestHeaders: HeaderNameSet
     /// The edits to response headers, if any.
     package let responseChanges: HeaderEdits?
     /// Overrides the pool's response timeout, in nanoseconds.
@@ -64,6 +66,7 @@ package final class RouteSettings: Sendable {
                 path: path,
                 strippedPrefix: route.strippedPrefix
             ) : nil
+        self.replacedRequestHeaders = HeaderNameSet(route.requestHeaders.droppedNames)
         self.responseChanges = HeaderEdits(route.responseHeaders)
         self.responseTimeout = route.timeouts.response?.nanoseconds
         self.idleTimeout = route.timeouts.idle?.nanoseconds
@@ -116,7 +119,7 @@ extension HeaderEdits {
     convenience init?(_ changes: Route.HeaderChanges) {
         guard !changes.isEmpty else { return nil }
         self.init(
-            droppedNames: changes.remove + changes.set.map(\.name),
+            droppedNames: changes.droppedNames,
             variants: HeaderNameSpellingMatcher(changes),
             cookies: CookieNameSet(changes.removedCookies),
             lines: (changes.set + changes.add).map { ($0.name, $0.value) }
@@ -125,10 +128,13 @@ extension HeaderEdits {
 }
 
 extension HeaderNameSpellingMatcher {
-    /// Compiles `remove_variants`, which also removes header spellings such as `X_User` for `X-User`; nil if it is not set.
+    /// Compiles `remove_variants`, which also removes header spellings such as `X_User` for `X-User`.
+    ///
+    /// Returns nil if there are no such spellings to remove.
     package convenience init?(_ changes: Route.HeaderChanges) {
-        guard let variants = changes.removedVariants else { return nil }
-        self.init(of: changes.remove + changes.set.map(\.name), includesUnderscores: variants == .all)
+        let names = changes.droppedNames.filter { $0.utf8.contains(where: "-_.".utf8.contains) }
+        guard let variants = changes.removedVariants, variants != .off, !names.isEmpty else { return nil }
+        self.init(of: names, includesUnderscores: variants == .all)
     }
 }
 

@@ -56,7 +56,12 @@ package struct RequestView {
     /// A trusted proxy may report one that differs from Host.
     package var requestedHost: UnsafeRawBufferPointer {
         self.trustedProxies.flatMap {
-            ForwardedClientResolver.forwardedHost(self.parser, in: self.headBytes, trustedProxies: $0)
+            ForwardedClientResolver.forwardedHost(
+                self.parser,
+                in: self.headBytes,
+                client: self.client,
+                trustedProxies: $0
+            )
         }
             ?? self.parser.request.authority.slice(of: self.headBytes)
     }

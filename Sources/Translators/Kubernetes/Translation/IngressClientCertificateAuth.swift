@@ -120,7 +120,6 @@ struct IngressClientCertificateAuth: Equatable, Sendable {
     private static func replacingHeaders(of route: Settings, with values: [String: String]) -> Settings {
         guard route["request_headers"] != nil else { return route }
         var route = route
-        route["request_headers.remove_variants"] = "all"
         for name in sslClientHeaderNames {
             if let value = values[name] {
                 route[["request_headers", "set", name]] = .text(value)

@@ -103,7 +103,7 @@ struct IngressDefaults: Equatable, Sendable {
         if reader.bool(forAnnotation: "use-forwarded-headers") != true {
             reader.advise(
                 "enable-real-ip",
-                "unlike ingress-nginx, Apus also trusts X-Forwarded-Host and -Proto; make the proxies set or remove them"
+                "unlike ingress-nginx, Apus also trusts X-Forwarded-Proto; make the proxies set or remove it"
             )
         }
     }
@@ -137,10 +137,11 @@ struct IngressDefaults: Equatable, Sendable {
         let proxies = Setting.list((named.isEmpty ? ["0.0.0.0/0", "::/0"] : named).map(Setting.text))
         var proxySettings = Settings()
         if reader.bool(forAnnotation: "use-proxy-protocol") == true { proxySettings["accept_proxy"] = proxies }
-        if reader.bool(forAnnotation: "use-forwarded-headers") == true
-            || reader.bool(forAnnotation: "enable-real-ip") == true
-        {
-            proxySettings["trusted_proxies"] = proxies
+        let usesForwardedHeaders: Bool = reader.bool(forAnnotation: "use-forwarded-headers") == true
+        if usesForwardedHeaders || reader.bool(forAnnotation: "enable-real-ip") == true {
+            proxySettings["trusted_proxies"] = named.isEmpty ? nil : proxies
+            proxySettings["trusted_headers"] =
+                usesForwardedHeaders ? ["x-forwarded-for", "x-forwarded-host", "x-forwarded-port"] : "x-forwarded-for"
             reportTrustDifferences(reader)
         }
         var settings = Settings()

@@ -20,8 +20,6 @@ extension IngressRouteBuilder {
             route[["request_headers", "set", $0]] == nil
         }
         route["request_headers.remove"] = removed.isEmpty ? nil : .list(removed.sorted().map(Setting.text))
-        // nginx drops `X_User`, which a backend could take for the `X-User` that the snippet sets.
-        route["request_headers.remove_variants"] = "all"
     }
 
     /// The redirects for every path of a host, in the order in which nginx tests them.

@@ -12,6 +12,8 @@ struct RequestURL {
     private var authority: [UInt8] = []
     /// The hosts that trusted proxies have reported, separated by commas.
     private var forwardedHosts: [UInt8] = []
+    /// Whether the hosts in a `Forwarded` header count.
+    private var trustsForwarded: Bool = false
     /// The path and the query.
     private var target: [UInt8] = []
 
@@ -24,9 +26,11 @@ struct RequestURL {
         self.target += request.path
         if head.hasQuery { self.target += UnsafeRawBufferPointer(rebasing: bytes[head.path.end..<head.target.end]) }
         self.forwardedHosts = []
-        guard request.trustedProxies != nil else { return }
-        self.forwardedHosts =
-            Array(request.requestedHost) + ",".utf8 + request.parser.joinedValues(of: "x-forwarded-host", in: bytes)
+        let trustsHost: Bool = request.client.trusts(.xForwardedHost)
+        self.trustsForwarded = request.client.trusts(.forwarded)
+        guard trustsHost || self.trustsForwarded else { return }
+        self.forwardedHosts = Array(request.requestedHost) + ",".utf8
+        if trustsHost { self.forwardedHosts += request.parser.joinedValues(of: "x-forwarded-host", in: bytes) }
     }
 
     /// Appends the URL to a key, without the query, which counts only as the backend receives it.
@@ -50,7 +54,7 @@ struct RequestURL {
     /// Returns the routed host and those that trusted proxies report, including in this head's `Forwarded`.
     func hosts(with head: UnsafeRawBufferPointer) -> Set<String> {
         var forwarded: [ArraySlice<UInt8>] = self.forwardedHosts.split { ", \t".utf8.contains($0) }
-        if !self.forwardedHosts.isEmpty { forwarded += ForwardedSite.hosts(in: head) }
+        if self.trustsForwarded { forwarded += ForwardedSite.hosts(in: head) }
         let hosts: [ArraySlice<UInt8>] = [self.authority[...]] + forwarded.prefix(Self.maxForwardedHosts)
         return Set(hosts.map { String(decoding: $0, as: UTF8.self) })
     }

@@ -13,18 +13,10 @@ final class ClientIPHeaderFilter: HTTPFilter {
     var phases: FilterPhases { .extractCredentials }
 
     func extractCredentials(from request: RequestView, _ context: FilterContext) -> RequestHeadEdit? {
-        var range: ByteRange?
-        var kept: [UInt8] = []
-        for index in 0..<request.parser.headerCount {
-            let header: HeaderField = request.parser.header(index)
-            let name: UnsafeRawBufferPointer = header.name.slice(of: request.headBytes)
-            guard self.spellings.contains(name) else { continue }
-            if request.client.isFromClientIPHeader, self.name.withUnsafeBytes({ ASCII.equals(name, lowercase: $0) }) {
-                continue
-            }
-            if let range { kept += request.headBytes[range.end..<header.line.offset] }
-            range = ByteRange(from: range?.offset ?? header.line.offset, to: header.line.end)
+        RequestHeadEdit(removingHeadersFrom: request) { name, _ in
+            guard self.spellings.contains(name) else { return false }
+            return !request.client.isFromClientIPHeader
+                || !self.name.withUnsafeBytes { ASCII.equals(name, lowercase: $0) }
         }
-        return range.map { RequestHeadEdit(range: $0, replacement: kept) }
     }
 }

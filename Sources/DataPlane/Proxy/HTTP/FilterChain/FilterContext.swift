@@ -92,7 +92,7 @@ struct FilterContext {
             head,
             for: client,
             through: self.exchange.snapshot.makeSubrequestListener(with: router),
-            trustedHeaders: [.forwarded, .xForwardedPrefix],
+            trustedHeaders: [.standard, .xForwardedHost, .xForwardedPrefix, .others],
             completion: completion
         )
     }

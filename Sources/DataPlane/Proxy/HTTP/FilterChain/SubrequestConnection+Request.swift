@@ -15,7 +15,7 @@ extension SubrequestConnection {
         _ requestHead: ByteBuffer,
         for client: ClientConnection,
         through listener: PerLoopListenerState,
-        trustedHeaders: TrustedForwardingHeaders = .forwarded,
+        trustedHeaders: TrustedForwardingHeaders = .standard,
         completion: @escaping (ByteBuffer?) -> Void
     ) {
         let worker = client.worker
@@ -25,6 +25,7 @@ extension SubrequestConnection {
         inner.proxiedClient = nil
         inner.client = client.client
         inner.client.trustedHeaders = trustedHeaders
+        inner.client.isFromForwardedHeader = false
         inner.clientAddressString = client.clientAddressString
         inner.received(requestHead)
         inner.readCompleted()

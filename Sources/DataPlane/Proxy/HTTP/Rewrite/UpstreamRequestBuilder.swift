@@ -118,13 +118,11 @@ enum UpstreamRequestBuilder {
         rules.limits = exchange.snapshot.settings.limitsAndTimeouts.headLimits
         rules.receiverKeepsTrailersSeparate = pool.settings.isHTTP2
         exchange.requestBodyReader.setTrailerRules(rules)
-        let identity = exchange.identityHeaders?.ignoredClientHeaderNames ?? HeaderNameSet()
-        guard exchange.parser.request.listsHopByHopHeaders || !identity.isEmpty else { return }
-        exchange.ensureExtras().droppedRequestTrailers = exchange.parser.namesListedInConnectionHeader(
-            in: rawHead
-        )
-        .union(
-            identity
-        )
+        let reserved = (exchange.identityHeaders?.ignoredClientHeaderNames ?? HeaderNameSet())
+            .union(exchange.routeSettings?.replacedRequestHeaders ?? HeaderNameSet())
+            .union(exchange.snapshot.settings.otherTrustedHeaders)
+        guard exchange.parser.request.listsHopByHopHeaders || !reserved.isEmpty else { return }
+        let hopByHop = exchange.parser.namesListedInConnectionHeader(in: rawHead)
+        exchange.ensureExtras().droppedRequestTrailers = hopByHop.union(reserved)
     }
 }

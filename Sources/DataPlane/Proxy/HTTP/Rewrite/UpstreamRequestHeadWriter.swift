@@ -48,6 +48,7 @@ enum UpstreamRequestHeadWriter {
             if let host = ForwardedClientResolver.forwardedHost(
                 exchange.parser,
                 in: rawHead,
+                client: connection.client,
                 trustedProxies: snapshot.settings.peerPolicy.trustedProxies
             ) {
                 rewrite.forwardedHost = host

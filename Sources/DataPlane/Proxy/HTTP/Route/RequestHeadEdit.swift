@@ -59,6 +59,20 @@ extension RequestHeadEdit {
         self.init(range: path, replacement: bytes)
     }
 
+    /// Removes the headers that satisfy `isRemoved`, or returns nil if there are none.
+    init?(removingHeadersFrom request: RequestView, where isRemoved: (UnsafeRawBufferPointer, KnownHeader) -> Bool) {
+        var range: ByteRange?
+        var kept: [UInt8] = []
+        for index in 0..<request.parser.headerCount {
+            let header: HeaderField = request.parser.header(index)
+            guard isRemoved(header.name.slice(of: request.headBytes), header.knownHeader) else { continue }
+            if let range { kept += request.headBytes[range.end..<header.line.offset] }
+            range = ByteRange(from: range?.offset ?? header.line.offset, to: header.line.end)
+        }
+        guard let range else { return nil }
+        self.init(range: range, replacement: kept)
+    }
+
     /// Removes the query parameters with the given unescaped names.
     init(removingParameters names: Set<[UInt8]>, from request: RequestView) {
         let head = request.parser.request
