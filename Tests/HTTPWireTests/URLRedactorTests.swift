@@ -70,4 +70,31 @@ import Testing
             try #require(!URLRedactor().redacted(url).contains("secret"), "\(url)")
         }
     }
+
+    private static let jwt: String = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJib2IifQ.x-_4fwpMeJf36POk6yJV_adQssw5c"
+
+    @Test(arguments: [
+        ("/cart;jsessionid=A1.node2", "/cart;jsessionid=REDACTED"),
+        ("/a;v=1;JSESSIONID=x;w=2/b;token=y?c=d", "/a;v=1;JSESSIONID=REDACTED;w=2/b;token=REDACTED?c=d"),
+        ("/a%3Bjsessionid%3Dx%2Fy/b", "/a%3Bjsessionid%3DREDACTED/b"),
+        ("https://a.example/;jsessionid=x#top", "https://a.example/;jsessionid=REDACTED#top"),
+        ("/login/\(jwt)/next/\(jwt)", "/login/REDACTED/next/REDACTED"), ("/a;t=\(jwt)?b", "/a;t=REDACTED?b"),
+        ("/a?t=\(jwt)&next=%2Flogin%2F\(jwt)&key=x", "/a?t=REDACTED&next=%2Flogin%2FREDACTED&key=REDACTED"),
+        ("/unsigned/eyJhbGciOiJub25lIn0.eyJzdWIiOiJib2IifQ.", "/unsigned/REDACTED"),
+        ("/encrypted/eyJhbGciOiJkaXIifQ..48V1_ALb6US04U3b.5eym8TW.XFBoMYUZ", "/encrypted/REDACTED"),
+    ])
+    func secretsInPaths(url: String, redacted: String) { #expect(URLRedactor().redacted(url) == redacted) }
+
+    @Test(arguments: [
+        "/cars;color=red/app.min.js", "/a;b/token=x", "/a;jsessionid=/b", "/monkeyJump.eyes.js", "/J", "/eyJ",
+        "/images/eyJidWNrZXQiOiJwaG90b3MifQ.small.jpg",
+    ])
+    func ordinaryPaths(url: String) { #expect(URLRedactor().redacted(url) == url) }
+
+    @Test func theStartOfATruncatedTokenIsRedacted() {
+        let redacted = Array("/login/\(Self.jwt.prefix(30))".utf8).withUnsafeBytes {
+            URLRedactor().redacted($0, isTruncated: true)
+        }
+        #expect(redacted == "/login/REDACTED")
+    }
 }

@@ -1,4 +1,4 @@
-/// Redacts secret parameter values from URLs in logs and traces.
+/// Redacts secret parameter values and JWTs from URLs in logs and traces.
 ///
 /// Otherwise anyone with log access could reuse tokens, OAuth codes and URL signatures.
 package struct URLRedactor: Sendable {
@@ -14,10 +14,19 @@ package struct URLRedactor: Sendable {
     /// Creates a redactor for the built-in parameter names and `furtherNames`, of which only the letters count.
     package init(furtherNames: [String] = []) { self.furtherNames = furtherNames.map { QueryParameterName($0) } }
 
-    /// Calls `write` with each slice of the redacted URL or request target.
-    package func forEachRedactedSlice(of url: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
-        let start = url.firstIndex { $0 == Octet.questionMark || $0 == UInt8(ascii: "#") } ?? url.count
-        self.forEachRedactedSlice(of: url, from: start, write)
+    /// Calls `write` with each slice of the redacted URL, request target or path.
+    ///
+    /// Set `isTruncated` if the URL's end may be missing.
+    package func forEachRedactedSlice(
+        of url: UnsafeRawBufferPointer,
+        isTruncated: Bool = false,
+        _ write: (UnsafeRawBufferPointer) -> Void
+    ) {
+        guard url.contains(where: Self.mayPrecedeSecret) else { return write(url) }
+        let end: Int = url.firstIndex { $0 == Octet.questionMark || $0 == UInt8(ascii: "#") } ?? url.count
+        let path = UnsafeRawBufferPointer(rebasing: url[..<end])
+        self.redact(path, isPath: true, isTruncated: isTruncated && end == url.count, write)
+        self.redact(UnsafeRawBufferPointer(rebasing: url[end...]), isPath: false, isTruncated: isTruncated, write)
     }
 
     /// Calls `write` with each slice of the redacted query.
@@ -25,26 +34,35 @@ package struct URLRedactor: Sendable {
         ofQuery query: UnsafeRawBufferPointer,
         _ write: (UnsafeRawBufferPointer) -> Void
     ) {
-        self.forEachRedactedSlice(of: query, from: 0, write)
+        self.redact(query, isPath: false, isTruncated: false, write)
     }
 
     /// Returns the redacted URL as a string.
-    package func redacted(_ url: String) -> String {
+    package func redacted(_ url: String) -> String { Array(url.utf8).withUnsafeBytes { self.redacted($0) } }
+
+    /// Returns the redacted URL as a string.
+    package func redacted(_ url: UnsafeRawBufferPointer, isTruncated: Bool = false) -> String {
         var output: [UInt8] = []
-        Array(url.utf8).withUnsafeBytes { url in self.forEachRedactedSlice(of: url) { output += $0 } }
+        self.forEachRedactedSlice(of: url, isTruncated: isTruncated) { output += $0 }
         return String(decoding: output, as: UTF8.self)
     }
 
-    private func forEachRedactedSlice(
-        of text: UnsafeRawBufferPointer,
-        from start: Int,
+    /// Whether the byte may be a parameter's `=`, or part of the start of a JWT.
+    private static func mayPrecedeSecret(_ byte: UInt8) -> Bool {
+        byte == Octet.equals || byte == Octet.percent || byte == UInt8(ascii: "J")
+    }
+
+    private func redact(
+        _ text: UnsafeRawBufferPointer,
+        isPath: Bool,
+        isTruncated: Bool,
         _ write: (UnsafeRawBufferPointer) -> Void
     ) {
-        var reader = QueryParameterReader(text, from: start)
+        var reader = QueryParameterReader(text, isPath: isPath)
         var written = 0
         // A short `code` parameter is redacted only if the query also has an OAuth `state` parameter. Search for that
         // at most once, to avoid quadratic time.
-        lazy var hasState = QueryParameterReader.containsParameter(named: .oauthState, in: text, from: start)
+        lazy var hasState = QueryParameterReader(text, isPath: isPath).containsParameter(named: .oauthState)
         while let (name, depth) = reader.nextName() {
             let isSecret: Bool = name.isSecret || self.furtherNames.contains(name)
             guard isSecret || name == .oauthCode else { continue }
@@ -52,35 +70,51 @@ package struct URLRedactor: Sendable {
             guard !value.isEmpty, isSecret || value.count >= Self.minOAuthCodeLength || hasState else {
                 continue
             }
-            write(UnsafeRawBufferPointer(rebasing: text[written..<value.lowerBound]))
+            Self.redactJWTs(
+                UnsafeRawBufferPointer(rebasing: text[written..<value.lowerBound]),
+                isTruncated: false,
+                write
+            )
             write(UnsafeRawBufferPointer(Self.placeholder))
             written = value.upperBound
             reader.position = written
+        }
+        Self.redactJWTs(UnsafeRawBufferPointer(rebasing: text[written...]), isTruncated: isTruncated, write)
+    }
+
+    private static func redactJWTs(
+        _ text: UnsafeRawBufferPointer,
+        isTruncated: Bool,
+        _ write: (UnsafeRawBufferPointer) -> Void
+    ) {
+        var written: Int = 0
+        while let token = JWTScanner.firstToken(in: text, from: written, isTruncated: isTruncated) {
+            write(UnsafeRawBufferPointer(rebasing: text[written..<token.lowerBound]))
+            write(UnsafeRawBufferPointer(Self.placeholder))
+            written = token.upperBound
         }
         if written < text.count { write(UnsafeRawBufferPointer(rebasing: text[written...])) }
     }
 }
 
-/// Reads query parameters, including those of URLs nested in parameter values.
+/// Reads query or path parameters, including those of URLs nested in parameter values.
 ///
 /// In `next=%2Fa%3Ftoken%3Dx`, the parameter `token` is percent-encoded once, so its depth is 1.
 private struct QueryParameterReader {
     private let text: UnsafeRawBufferPointer
-    var position: Int
+    /// Whether the text is a path, in which a parameter follows a `;` and ends with its segment.
+    private let isPath: Bool
+    var position: Int = 0
     /// The parameter name being parsed; nil while the reader is inside a value.
-    private var currentParameterName: QueryParameterName? = QueryParameterName()
+    private var currentParameterName: QueryParameterName?
 
-    init(_ text: UnsafeRawBufferPointer, from start: Int) {
-        self.text = text
-        self.position = start
+    init(_ text: UnsafeRawBufferPointer, isPath: Bool) {
+        (self.text, self.isPath) = (text, isPath)
+        self.currentParameterName = isPath ? nil : QueryParameterName()
     }
 
-    static func containsParameter(
-        named wantedName: QueryParameterName,
-        in text: UnsafeRawBufferPointer,
-        from start: Int
-    ) -> Bool {
-        var reader = Self(text, from: start)
+    func containsParameter(named wantedName: QueryParameterName) -> Bool {
+        var reader = self
         while let (name, _) = reader.nextName() { if name == wantedName { return true } }
         return false
     }
@@ -93,6 +127,7 @@ private struct QueryParameterReader {
             switch byte {
             case UInt8(ascii: "&"), UInt8(ascii: "#"), Octet.questionMark, Octet.semicolon:
                 self.currentParameterName = QueryParameterName()
+            case UInt8(ascii: "/") where self.isPath: self.currentParameterName = nil
             case Octet.equals: if let name = self.currentParameterName.take() { return (name, depth) }
             default: self.currentParameterName?.appendIfLetter(byte)
             }
@@ -106,6 +141,7 @@ private struct QueryParameterReader {
         var end = self.position
         while let (byte, byteDepth) = reader.nextPercentDecodedByte() {
             if byteDepth <= percentEncodingDepth, byte == UInt8(ascii: "&") || byte == UInt8(ascii: "#") { break }
+            if self.isPath, byteDepth == 0, byte == Octet.semicolon || byte == UInt8(ascii: "/") { break }
             end = reader.position
         }
         return self.position..<end

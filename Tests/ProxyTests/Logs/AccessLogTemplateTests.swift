@@ -84,6 +84,13 @@ import Testing
         #expect(try self.line("${query} ${referer|none}", "GET / HTTP/1.1\r\nHost: a\r\n\r\n") == "- none\n")
     }
 
+    @Test func redacts_secrets_in_paths() throws {
+        let head = "GET /a;jsessionid=x HTTP/1.1\r\nHost: a\r\nReferer: /b;jsessionid=y\r\n\r\n"
+        let (text, path) = ("${target} ${path} ${referer}", "/a;jsessionid=REDACTED")
+        #expect(try self.line(text, head) == "\(path) \(path) /b;jsessionid=REDACTED\n")
+        #expect(try self.line(text, head, redacts: false) == "/a;jsessionid=x /a;jsessionid=x /b;jsessionid=y\n")
+    }
+
     @Test func keeps_the_template_order() throws {
         let text =
             "${status} ${path} ${client} ${reason|fine} ${query:b} ${header:x-a} ${total_ms} ${request_id} ${header:x}"

@@ -51,6 +51,13 @@ import Tracing
         return (batch.spanCount, String(decoding: batch.encodedSpans, as: UTF8.self))
     }
 
+    @Test func secrets_in_the_path_reach_only_the_backend() throws {
+        let harness = try self.harness()
+        let head = try self.forwarded("GET /a;jsessionid=secret HTTP/1.1\r\nHost: a\r\n\r\n", by: harness)
+        let text = self.spans(of: harness).text
+        #expect(head.contains("=secret ") && text.contains("/a;jsessionid=REDACTED") && !text.contains("secret"))
+    }
+
     @Test func incoming_trace_is_continued() throws {
         let harness = try self.harness()
         let head = try self.forwarded(Self.get(Self.parent + Self.state), by: harness)

@@ -132,6 +132,10 @@ struct AccessLogTemplate: Sendable {
                 Self.appendLengthPrefixed(to: &line) { line in
                     if let referer = request.header("referer") { self.write(url: referer, to: &line) }
                 }
+            case .value(.path):
+                values.withValue(of: .path) { path, _ in
+                    Self.appendLengthPrefixed(to: &line) { if let path { self.write(url: path, to: &$0) } }
+                }
             case .value(.query) where self.redactor != nil:
                 Self.appendLengthPrefixed(to: &line) { line in
                     self.redactor?.forEachRedactedSlice(ofQuery: head.query.slice(of: bytes)) { line.writeBytes($0) }

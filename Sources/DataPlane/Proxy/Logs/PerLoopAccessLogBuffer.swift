@@ -133,7 +133,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         }
         line.writeJSONField("method", head.methodName.slice(of: bytes))
         line.writeJSONField("host", head.authority.slice(of: bytes))
-        self.writeField("target", url: head.target.slice(of: bytes), hasQuery: head.hasQuery, to: &line)
+        self.writeField("target", url: head.target.slice(of: bytes), to: &line)
         line.write(maxLength: 40) { writer in
             writer.write(",\"protocol\":\"")
             writer.write(version)
@@ -155,13 +155,8 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         self.template?.updateIdentityFields(&line, request)
     }
 
-    private func writeField(
-        _ key: StaticString,
-        url: UnsafeRawBufferPointer,
-        hasQuery: Bool = true,
-        to line: inout ByteBuffer
-    ) {
-        guard hasQuery, let redactor = self.log.redactor else { return line.writeJSONField(key, url) }
+    private func writeField(_ key: StaticString, url: UnsafeRawBufferPointer, to line: inout ByteBuffer) {
+        guard let redactor = self.log.redactor else { return line.writeJSONField(key, url) }
         line.write(maxLength: key.utf8CodeUnitCount + 5) { $0.beginJSONField(key) }
         redactor.forEachRedactedSlice(of: url) { line.writeJSONEscaped($0) }
         line.write(maxLength: 1) { $0.write("\"") }

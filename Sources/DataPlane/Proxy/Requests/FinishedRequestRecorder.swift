@@ -11,6 +11,9 @@ package import Statistics
 ///
 /// Confined to its event loop.
 final class FinishedRequestRecorder {
+    /// The longest host and path in a key, which leaves room for a status.
+    private static let maxURLLength: Int = HeavyHitterTable.maxKeyLength - 2
+
     var liveSamplers: [LiveRequestSampler] = []
     private var requestCount = 0
     private var topClients = HeavyHitterTable()
@@ -31,7 +34,7 @@ final class FinishedRequestRecorder {
             }
         }
         exchange.requestSummary.withMethodAndHostPath { _, hostAndPath, _ in
-            let hostAndPath = UnsafeRawBufferPointer(rebasing: hostAndPath.prefix(HeavyHitterTable.maxKeyLength - 2))
+            let hostAndPath = UnsafeRawBufferPointer(rebasing: hostAndPath.prefix(Self.maxURLLength))
             let hash = XXH64.hash(hostAndPath, seed: self.hashSeed)
             self.topPaths.increment(keyHash: hash, key: hostAndPath)
             if hasFailed { self.countFailure(status: status, hostAndPath: hostAndPath, hostAndPathHash: hash) }
@@ -54,12 +57,14 @@ final class FinishedRequestRecorder {
     }
 
     /// Returns the most frequent clients, paths and failures since the last call, and resets their counts.
-    fileprivate func takeTopTraffic() -> TopTrafficRankings {
+    func takeTopTraffic() -> TopTrafficRankings {
         func clientLabel(_ text: UnsafeRawBufferPointer) -> String {
             BanSubject(client: text.loadUnaligned(as: IPAddress.self)).text
         }
-        func hostAndPath(_ text: some Collection<UInt8>) -> String {
-            text.isEmpty ? "(invalid request)" : String(decoding: text, as: UTF8.self)
+        // Redacting here costs nothing per request.
+        func hostAndPath(_ text: UnsafeRawBufferPointer) -> String {
+            text.isEmpty
+                ? "(invalid request)" : URLRedactor().redacted(text, isTruncated: text.count == Self.maxURLLength)
         }
         var top = TopTrafficRankings()
         (top.requestCount, self.requestCount) = (self.requestCount, 0)
@@ -67,7 +72,7 @@ final class FinishedRequestRecorder {
         top.failingClients = self.topFailingClients.takeCounts(formatKey: clientLabel)
         top.paths = self.topPaths.takeCounts { hostAndPath($0) }
         top.failures = self.topFailuresByStatusAndPath.takeCounts {
-            "\($0.loadUnaligned(as: UInt16.self)) \(hostAndPath($0.dropFirst(2)))"
+            "\($0.loadUnaligned(as: UInt16.self)) \(hostAndPath(UnsafeRawBufferPointer(rebasing: $0.dropFirst(2))))"
         }
         return top
     }

@@ -10,6 +10,9 @@ struct FixedSizeRequestSummary {
     private var pathOffset = 0
     private var endOffset = 0
 
+    /// Whether the end of the path may be missing.
+    var isTruncated: Bool { self.endOffset == Self.maxLengths.all }
+
     /// Clears the stored method, host and path when a request is invalid.
     mutating func clear() { (self.hostOffset, self.pathOffset, self.endOffset) = (0, 0, 0) }
 

@@ -61,13 +61,14 @@ extension RequestRecord {
         self.init()
         (self.endUnixMilliseconds, self.durationMicroseconds) = (WallClock.unixMilliseconds, microseconds)
         (self.listener, self.client) = (exchange.connection.listener.name, exchange.connection.clientAddressString)
+        let isTruncated: Bool = exchange.requestSummary.isTruncated
         (self.method, self.host, self.path) = exchange.requestSummary.withMethodAndHostPath {
             method,
             hostAndPath,
             host in
             (
                 String(decoding: method, as: UTF8.self), String(decoding: hostAndPath[..<host], as: UTF8.self),
-                String(decoding: hostAndPath[host...], as: UTF8.self)
+                URLRedactor().redacted(UnsafeRawBufferPointer(rebasing: hostAndPath[host...]), isTruncated: isTruncated)
             )
         }
         (self.status, self.responseBytes) = (exchange.stats.status, exchange.stats.bytesOut)

@@ -66,7 +66,7 @@ enum ExchangeTracing {
             span.addAttribute("http.request.method_original", head.methodName.slice(of: bytes))
         }
         span.addAttribute("url.scheme", request.client.scheme)
-        span.addAttribute("url.path", request.path)
+        span.addAttribute("url.path", URLRedactor().redacted(request.path))
         if head.hasQuery {
             var query: [UInt8] = []
             URLRedactor().forEachRedactedSlice(ofQuery: head.query.slice(of: bytes)) { query += $0 }

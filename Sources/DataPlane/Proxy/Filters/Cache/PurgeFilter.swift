@@ -42,7 +42,7 @@ final class PurgeFilter: HTTPFilter {
         if !verdict.keys.isEmpty { self.cache.purgeEverywhere(verdict.keys) }
         // Applications rarely read the response, so only the log tells the operator.
         if verdict.status != 200, self.clients.contains(request.client.address) {
-            let url: String = request.normalizedHost + String(decoding: request.path, as: UTF8.self)
+            let url: String = request.normalizedHost + URLRedactor().redacted(request.path)
             self.cache.rejectionHandler(
                 RejectedPurge(client: request.client.addressString, url: url, reason: verdict.message)
             )
