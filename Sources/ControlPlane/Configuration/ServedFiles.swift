@@ -14,7 +14,7 @@ extension Route {
         package var servesPrecompressedFiles = false
         /// Whether names that begin with a dot are served; `.well-known` always is.
         package var servesDotfiles = false
-        /// The extensions of scripts, such as `.php`; files that have one are never served.
+        /// The extensions of scripts that a FastCGI pool runs, such as `.php`; not even `types` publishes such files.
         package var hiddenExtensions: [[UInt8]] = []
         /// Additional media types by lowercase extension.
         package var mediaTypesByExtension: [String: String] = [:]
@@ -22,6 +22,12 @@ extension Route {
         /// The placeholder that stands for the request path in ``tryPaths``.
         package static let pathVariable = "${path}"
         package static let defaultTryPaths = ["${path}", "${path}/"]
+        /// The extensions of PHP scripts.
+        package static let phpExtensions: Set<[UInt8]> = Set(
+            ([".phar", ".php", ".phps", ".pht", ".phtml"] + (0...9).map { ".php\($0)" }).map { (name: String) in
+                Array(name.utf8)
+            }
+        )
     }
 
     /// The response for a missing file if the route has no other target.

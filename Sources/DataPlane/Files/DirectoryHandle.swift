@@ -10,6 +10,8 @@ package enum StaticFileError: Error, Equatable {
     case directoryMissing
     /// The path contains a symbolic link that is absolute, leaves the directory or forms a loop.
     case linkNotFollowed
+    /// The name is that of a script's source, whether or not the file exists.
+    case scriptSource
     /// The operation needs disk I/O and the caller must not block.
     case wouldBlock
     /// Permission denied.

@@ -92,12 +92,14 @@ struct MediaTypeTable {
     /// The fallback type, which browsers download instead of displaying.
     private static let fallbackType = Array("application/octet-stream".utf8)
 
-    func mediaType(of path: [UInt8]) -> [UInt8] {
+    func mediaType(of path: [UInt8]) -> [UInt8] { self.knownType(of: path) ?? Self.fallbackType }
+
+    func knownType(of path: [UInt8]) -> [UInt8]? {
         let name = path[(path.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]
-        guard let dot = name.lastIndex(of: UInt8(ascii: ".")) else { return Self.fallbackType }
+        guard let dot = name.lastIndex(of: UInt8(ascii: ".")) else { return nil }
         let fileExtension = name[(dot + 1)...].map {
             (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 0x20 : $0
         }
-        return self.typesByExtension[fileExtension] ?? Self.fallbackType
+        return self.typesByExtension[fileExtension]
     }
 }

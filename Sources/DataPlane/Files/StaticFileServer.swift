@@ -45,8 +45,7 @@ package final class StaticFileServer: Sendable {
     private let indexFileNames: [[UInt8]]
     private let precompressedCodings: [ContentCoding]
     private let servesDotfiles: Bool
-    /// The lowercase endings of the names of scripts and their precompressed copies.
-    private let hiddenSuffixes: [[UInt8]]
+    private let sourceRule: ScriptSourceRule
     private let mediaTypes: MediaTypeTable
 
     package init(_ files: Route.Files) {
@@ -56,10 +55,8 @@ package final class StaticFileServer: Sendable {
         self.indexFileNames = files.indexFileNames.map { Array($0.utf8) }
         self.precompressedCodings = files.servesPrecompressedFiles ? [.zstd, .gzip] : []
         self.servesDotfiles = files.servesDotfiles
-        self.hiddenSuffixes = files.hiddenExtensions.map { $0.map(ASCII.lowercased) }.flatMap { name in
-            [name] + [ContentCoding.zstd, .gzip].map { name + $0.fileSuffix.utf8 }
-        }
         self.mediaTypes = MediaTypeTable(adding: files.mediaTypesByExtension)
+        self.sourceRule = ScriptSourceRule(files, mediaTypes: self.mediaTypes)
     }
 
     /// The queue for file lookups that need blocking disk I/O.
@@ -90,14 +87,14 @@ package final class StaticFileServer: Sendable {
     {
         let directory = try self.openRoot(mayBlock: mayBlock)
         if mayBlock, !self.fileSystem.isKnownToBeLocal { self.fileSystem.detectFileSystemType(directory.descriptor) }
-        var skippedLink = false
+        var miss: StaticFileError = .missing
         var last: [UInt8]?
         for candidate in self.candidatePaths {
             let path = candidate.path(for: request.path)
             guard path != last else { continue }
             last = path
             if path.last != Self.slash {
-                if let found = try self.findFile(path, request, below: directory, mayBlock: mayBlock, &skippedLink) {
+                if let found = try self.findFile(path, request, below: directory, mayBlock: mayBlock, &miss) {
                     return found
                 }
                 continue
@@ -109,7 +106,7 @@ package final class StaticFileServer: Sendable {
                         request,
                         below: directory,
                         mayBlock: mayBlock,
-                        &skippedLink
+                        &miss
                     )
                 else {
                     continue
@@ -118,21 +115,21 @@ package final class StaticFileServer: Sendable {
                 return candidate.suffix == nil || request.path.last == Self.slash ? found : .directoryRedirect
             }
         }
-        throw skippedLink ? .linkNotFollowed : .missing
+        throw miss
     }
 
-    /// The response for the file at `path`; nil if there is none.
+    /// The response for the file at `path`; nil if there is none, with any special reason in `miss`.
     private func findFile(
         _ path: [UInt8],
         _ request: StaticFileLookup,
         below directory: borrowing DirectoryHandle,
         mayBlock: Bool,
-        _ didSkipSymlink: inout Bool
+        _ miss: inout StaticFileError
     ) throws(StaticFileError) -> FileResponse? {
-        let isScript: Bool = self.hiddenSuffixes.contains { suffix in
-            path.suffix(suffix.count).elementsEqual(suffix) { ASCII.lowercased($0) == $1 }
+        guard !self.sourceRule.hides(path) else {
+            miss = .scriptSource
+            return nil
         }
-        guard !isScript else { return nil }
         let path = Array(path.drop { $0 == Self.slash })
         var precompressedCodings = self.precompressedCodings
         while !precompressedCodings.isEmpty,
@@ -144,13 +141,13 @@ package final class StaticFileServer: Sendable {
                 path + coding.fileSuffix.utf8,
                 below: directory,
                 mayBlock: mayBlock,
-                &didSkipSymlink
+                &miss
             ) {
                 return try self.response(request, with: file, path, coding, mayBlock: mayBlock)
             }
             precompressedCodings.removeAll { $0 == coding }
         }
-        return try self.open(path, below: directory, mayBlock: mayBlock, &didSkipSymlink).map {
+        return try self.open(path, below: directory, mayBlock: mayBlock, &miss).map {
             file throws(StaticFileError) in
             try self.response(request, with: file, path, nil, mayBlock: mayBlock)
         }
@@ -160,12 +157,12 @@ package final class StaticFileServer: Sendable {
         _ path: [UInt8],
         below directory: borrowing DirectoryHandle,
         mayBlock: Bool,
-        _ didSkipSymlink: inout Bool
+        _ miss: inout StaticFileError
     ) throws(StaticFileError) -> OpenFile? {
         do {
             return try OpenFile(path, below: directory, on: self.fileSystem, mayBlock: mayBlock)
         } catch .linkNotFollowed {
-            didSkipSymlink = true
+            miss = .linkNotFollowed
             return nil
         } catch .missing {
             return nil

@@ -2,18 +2,11 @@ import FastCGI
 
 /// Connects the routes of all listeners with their FastCGI pools, and reports unsafe combinations.
 struct FastCGILinker {
-    /// The extensions of PHP source, besides those of the configured scripts.
-    private static let sourceExtensions: Set<[UInt8]> = Set(
-        ([".phar", ".php", ".phps", ".pht", ".phtml"] + (0...9).map { ".php\($0)" }).map { (name: String) in
-            Array(name.utf8)
-        }
-    )
-
     let pools: [Pool]
 
     /// Gives each route its applications, and keeps `files` from serving their source.
     func link(_ listeners: inout [(listener: Listener, field: ConfigurationValue)]) {
-        var extensions: Set<[UInt8]> = Self.sourceExtensions
+        var extensions: Set<[UInt8]> = Route.Files.phpExtensions
         var directories: Set<String> = []
         for index in listeners.indices {
             let (listener, field): (Listener, ConfigurationValue) = listeners[index]

@@ -74,6 +74,11 @@ final class StaticFileFilter: HTTPFilter {
         case .failure(.directoryMissing): return self.treatFileAsMissing(cause: "the directory does not exist", context)
         case .failure(.linkNotFollowed):
             return self.treatFileAsMissing(cause: StaticFileServer.symlinkNotFollowedMessage, context)
+        case .failure(.scriptSource):
+            if !self.hasFallbackTarget {
+                context.setErrorDetail("the source of scripts is not served; see files.types")
+            }
+            return .next
         case .failure(.forbidden): return self.respondToReadError(status: 403, errno: EACCES, context)
         case .failure(.tooManyOpen): return .reject(RequestRejection(.resourcesExhausted))
         case .failure(.wouldBlock): return self.respondToReadError(status: 503, errno: EAGAIN, context)
