@@ -29,6 +29,10 @@ done
 echo '<?php echo "half"; while (ob_get_level()) ob_end_flush(); flush(); posix_kill(getmypid(), 9);' >"$ROOT/killed.php"
 echo '<?php touch(__DIR__ . "/begun"); while (!is_dir(__DIR__ . "/go")) usleep(10000);' >"$ROOT/waiting.php"
 start_php fpm "$FPM" 2
+# With this setting, php-fpm compares its status path with PATH_INFO.
+LEGACY=127.0.0.1:$(free_port)
+mkdir "$WORK/ini" && echo 'cgi.fix_pathinfo = 0' >"$WORK/ini/legacy.ini"
+PHP_SETTINGS='pm.status_path = /status' start_php legacy "$LEGACY" 1 env "PHP_INI_SCAN_DIR=$WORK/ini"
 
 cat >"$WORK/nginx.conf" <<CONF
 daemon off; master_process off; pid $WORK/nginx/pid; events {}
@@ -61,8 +65,10 @@ listeners:
     routes:
       - match: {host: files.example}
         files: {directory: "$ROOT", index: index.php, try: ["\${path}", "\${path}/", "\${path}.php"], precompressed: true}
+      - {match: {host: legacy.example}, pool: legacy}
       - pool: php
 pools:
+  legacy: {fastcgi: {root: "$ROOT", scripts: [/index.php], path_info: true}, backends: ["$LEGACY"]}
   php:
     fastcgi: {root: "$ROOT", scripts: [/index.php, /app.php, /api/v2.php, /killed.php, /waiting.php], path_info: true}
     timeouts: {response: 10m}
@@ -72,11 +78,16 @@ YAML
 start_node node "$WORK/node.yaml"
 run_checks variables python3 -B "$APUS_ROOT/Integration/checks/fastcgi/compare.py" "$NODE_ADDRESS" "$NGINX" "${APUS_SEED:-1}"
 
-touch "$ROOT"/{a.PHP,a.phtml,a.phar,a.php5,app.php.gz,style.css}
-for path in / /app /app.php /app.php.gz /a.PHP /a.phtml /a.phar /a.php5; do
+touch "$ROOT"/{a.PHP,a.phtml,a.phar,a.php5,app.php.gz,app.php.bak,style.css}
+for path in / /app /app.php /app.php.gz /app.php.bak /a.PHP /a.phtml /a.phar /a.php5; do
     expect_status "$path serves no source" 404 --compressed --header 'Host: files.example' "http://$NODE_ADDRESS$path"
 done
 expect_status "other files are served" 200 --header 'Host: files.example' "http://$NODE_ADDRESS/style.css"
+
+for query in full json xml html openmetrics; do
+    expect_status "php-fpm's status page is hidden: $query" 404 --header 'Host: legacy.example' "http://$NODE_ADDRESS/index.php/status?$query"
+done
+expect_status "other paths reach the script" 200 --header 'Host: legacy.example' "http://$NODE_ADDRESS/index.php/other"
 
 expect "the page of a killed worker is incomplete" not curl --silent --fail "http://$NODE_ADDRESS/killed.php"
 

@@ -17,6 +17,8 @@ package enum FastCGIError: String, Error, Sendable {
 package struct ResponseDecoder {
     private enum Phase: Equatable {
         case head
+        /// The head is withheld until the body shows whether the response is the ``FPMStatusPage``.
+        case undecided
         case chunks
         case body(remaining: Int)
         case complete
@@ -29,9 +31,14 @@ package struct ResponseDecoder {
     package private(set) var hasEnded: Bool = false
     /// The start of what the script has written to standard error.
     package private(set) var errorOutput: [UInt8] = []
+    /// Whether the response was php-fpm's status page, and has been replaced with a 404.
+    package private(set) var hasHiddenStatusPage: Bool = false
     private let isHeadRequest: Bool
+    private let hidesStatusPage: Bool
     private var phase: Phase = .head
     private var head: [UInt8] = []
+    /// The body bytes that arrived while the phase was undecided.
+    private var bodyStart: [UInt8] = []
     /// The length of the head's last line so far, without carriage returns.
     private var lineLength: Int = 0
     /// The current record's header as a big-endian integer, and how many of its bytes have arrived.
@@ -39,9 +46,11 @@ package struct ResponseDecoder {
     /// The bytes of the current record that are still to come.
     private var remaining: (content: Int, padding: Int) = (0, 0)
 
-    package init(isHeadRequest: Bool) { self.isHeadRequest = isHeadRequest }
+    package init(isHeadRequest: Bool, hidesStatusPage: Bool = false) {
+        (self.isHeadRequest, self.hidesStatusPage) = (isHeadRequest, hidesStatusPage)
+    }
 
-    package var hasHead: Bool { self.phase != .head }
+    package var hasHead: Bool { self.phase != .head && self.phase != .undecided }
     /// Whether the HTTP response is complete, although the script may still be running.
     package var isComplete: Bool { self.phase == .complete }
 
@@ -86,7 +95,14 @@ package struct ResponseDecoder {
         switch self.kind {
         case .stdout:
             let body: UnsafeRawBufferPointer = self.phase == .head ? try self.readHead(content, to: output) : content
-            if !body.isEmpty { self.readBody(body, to: output) }
+            guard !body.isEmpty else { return }
+            guard self.phase == .undecided else { return self.readBody(body, to: output) }
+            self.bodyStart += body
+            if let isStatusPage = self.head.withUnsafeBytes({
+                FPMStatusPage.matches(head: $0, bodyStart: self.bodyStart)
+            }) {
+                try self.release(isStatusPage: isStatusPage, to: output)
+            }
         case .stderr: self.errorOutput += content.prefix(Self.maxErrorOutputSize - self.errorOutput.count)
         default:
             // The fifth byte of END_REQUEST is the protocol status.
@@ -110,8 +126,10 @@ package struct ResponseDecoder {
         self.lineLength = length
         let part: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: content[..<(end ?? content.count)])
         guard self.head.count + part.count <= HeadLimits.responseDefault.headerSize else { throw .headTooLarge }
-        if end == nil || !self.head.isEmpty { self.head += part }
-        if end != nil {
+        if end == nil || !self.head.isEmpty || self.hidesStatusPage { self.head += part }
+        if end != nil, self.hidesStatusPage, self.head.withUnsafeBytes(FPMStatusPage.mayBegin) {
+            self.phase = .undecided
+        } else if end != nil {
             let (collected, isHeadRequest): ([UInt8], Bool) = (self.head, self.isHeadRequest)
             self.head = []
             self.phase = try collected.withUnsafeBytes {
@@ -119,6 +137,16 @@ package struct ResponseDecoder {
             }.get()
         }
         return UnsafeRawBufferPointer(rebasing: content[part.count...])
+    }
+
+    /// Writes the withheld start of the response, or a 404 in place of the status page.
+    private mutating func release(isStatusPage: Bool, to output: (UnsafeRawBufferPointer) -> Void) throws(FastCGIError)
+    {
+        let head: [UInt8] = isStatusPage ? Array("Status: 404\nContent-Length: 0\n\n".utf8) : self.head
+        let (body, isHeadRequest): ([UInt8], Bool) = (self.bodyStart, self.isHeadRequest)
+        (self.head, self.bodyStart, self.hasHiddenStatusPage) = ([], [], isStatusPage)
+        self.phase = try head.withUnsafeBytes { Self.translate($0, isHeadRequest: isHeadRequest, to: output) }.get()
+        if !body.isEmpty { body.withUnsafeBytes { self.readBody($0, to: output) } }
     }
 
     /// Writes the HTTP head, and returns the phase that follows it.
@@ -139,7 +167,7 @@ package struct ResponseDecoder {
 
     private mutating func readBody(_ bytes: UnsafeRawBufferPointer, to output: (UnsafeRawBufferPointer) -> Void) {
         switch self.phase {
-        case .head, .complete: break
+        case .head, .undecided, .complete: break
         case .chunks:
             var size: String = String(bytes.count, radix: 16) + "\r\n"
             size.withUTF8 { output(UnsafeRawBufferPointer($0)) }
@@ -153,8 +181,9 @@ package struct ResponseDecoder {
 
     private mutating func end(_ output: (UnsafeRawBufferPointer) -> Void) throws(FastCGIError) {
         self.hasEnded = true
+        if self.phase == .undecided { try self.release(isStatusPage: false, to: output) }
         switch self.phase {
-        case .head: throw .missingHead
+        case .head, .undecided: throw .missingHead
         case .body: throw .shortBody
         case .chunks: output(UnsafeRawBufferPointer("0\r\n\r\n"))
         case .complete: break

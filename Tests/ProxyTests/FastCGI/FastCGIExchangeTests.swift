@@ -66,6 +66,18 @@ import Testing
         #expect(slots(node) == 0 && backend.isClosed)
     }
 
+    @Test(arguments: [("/index.php/status", 404), ("/index.php", 200)])
+    func pathInfoDoesNotReachTheStatusPage(path: String, status: Int) throws {
+        let node = try ProxyHarness(", fastcgi: {root: /srv, scripts: /index.php, path_info: true}")
+        defer { node.end() }
+        let (client, backend) = try send("GET \(path) HTTP/1.1\r\nHost: a\r\n\r\n", to: node)
+        let expires = "Expires: Thu, 01 Jan 1970 00:00:00 GMT\r\n"
+        let cacheControl = "Cache-Control: no-cache, no-store, must-revalidate, max-age=0\r\n"
+        backend.send(output("\(expires)\(cacheControl)\r\npool: www") + Self.end)
+        #expect(slots(node) == 0 && client.text.hasPrefix("HTTP/1.1 \(status) "))
+        #expect(client.text.contains("www") == (status == 200))
+    }
+
     @Test func abortOnCloseFreesTheSlotAtOnce() throws {
         let node = try ProxyHarness(Self.pool + ", abort_on_close: true")
         defer { node.end() }

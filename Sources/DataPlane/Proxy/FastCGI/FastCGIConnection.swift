@@ -58,7 +58,9 @@ final class FastCGIConnection: Connection, @unchecked Sendable {
         guard let head = bytes.withUnsafeReadableBytes({ self.request.encode($0) }), let length = head.bodyLength else {
             return self.finish(InvalidResponseError("the request cannot be sent as FastCGI"))
         }
-        (self.decoder, self.remainingBodyBytes) = (ResponseDecoder(isHeadRequest: head.isHeadRequest), length)
+        let hasPathInfo: Bool = !self.request.script.pathInfo.isEmpty
+        self.decoder = ResponseDecoder(isHeadRequest: head.isHeadRequest, hidesStatusPage: hasPathInfo)
+        self.remainingBodyBytes = length
         self.socket.enqueue(ByteBuffer(bytes: head.records))
         if head.expectsContinue, length > 0 { self.pool.worker.scheduleResume(self) }
     }
@@ -163,6 +165,9 @@ extension FastCGIConnection: ConnectionDelegate {
         self.isFinished = hasEnded
         if output.readableBytes > 0 {
             self.lastProgressAt = worker.now
+            if self.decoder.hasHiddenStatusPage, let exchange = (self.delegate as? UpstreamConnection)?.exchange {
+                exchange.ensureExtras().errorDetail = InvalidResponseError("php-fpm's status page is not served")
+            }
             self.delegate?.received(output)
         }
         if hasEnded, !self.isClosed { self.delegate?.inputEnded() }

@@ -22,7 +22,7 @@ enum ImportedFastCGI {
             .mayBreak,
             source,
             "Apus does not check that a script exists, so /upload/x.php could run the file /upload: "
-                + "keep the default of php-fpm's security.limit_extensions, or set cgi.fix_pathinfo = 0"
+                + "keep the default of php-fpm's security.limit_extensions"
         )
         diagnostics.add(
             .mayBreak,
