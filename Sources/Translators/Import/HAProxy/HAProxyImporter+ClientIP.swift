@@ -43,6 +43,13 @@ extension HAProxyImporter {
         for line in section.allLines(withKeyword: "option forwardfor") where line.arguments.contains("if-none") {
             importedConfig.passesForwardedHeaders = true
         }
+        // A rule that sets the header only if it is absent relies on the proxy's value.
+        for line in section.lines where line.keyword == "http-request set-header" {
+            guard let name = line.arguments.first?.lowercased(),
+                line.textWithACLDefinitions(of: section).lowercased().contains("(\(name))")
+            else { continue }
+            importedConfig.implicitlyUsedHeaders.insert(name)
+        }
         guard let line = section.lines.last(where: { $0.keyword == "http-request set-src" }) else { return }
         line.receipt.consume()
         if let header = clientIPHeader(of: section) { return listener.settings["client_ip_header"] = header }

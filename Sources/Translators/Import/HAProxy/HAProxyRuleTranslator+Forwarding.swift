@@ -23,7 +23,10 @@ extension HAProxyRuleTranslator {
             guard let header = ForwardingRule.Header(name: name) else {
                 // A pattern covers headers that have no rule here, so it is reported as one with an unknown condition.
                 let isPattern: Bool = name.hasPrefix("x-forwarded-") && line.removesHeadersByPattern
-                return isPattern ? [ForwardingRule(header: .host, when: .unknown(name), origin: line.origin)] : []
+                let isTrusted: Bool = ["x-forwarded-for", "x-forwarded-proto"].contains { $0.hasPrefix(name) }
+                return isPattern
+                    ? [ForwardingRule(header: isTrusted ? .scheme : .host, when: .unknown(name), origin: line.origin)]
+                    : []
             }
             return [ForwardingRule(header: header, when: when, origin: line.origin)]
         case "http-request set-header", "http-request add-header":

@@ -2,8 +2,8 @@ import ApusConfiguration
 
 /// A rule that overwrites a forwarding header with the value that Apus sends by default.
 ///
-/// That default holds only for direct clients. Behind a trusted proxy, Apus passes on the proxy's value, which may be a
-/// visitor's, so the rule must be written out. Whether a listener trusts proxies is known only at the end of an import.
+/// That default holds only for direct clients. Behind a trusted proxy, Apus may pass on the proxy's value, which may be
+/// a visitor's, so the rule is written out. Whether a listener trusts proxies is known only at the end of an import.
 struct ForwardingRule: Equatable {
     enum Header: String, CaseIterable {
         case addresses = "X-Forwarded-For"
@@ -63,7 +63,7 @@ extension ImportedConfig.Listener {
                 }
                 if settings["trusted_proxies"] != nil {
                     apply(rule, toRouteAt: index, on: info, readsClientIP: readsClientIP, diagnostics)
-                } else if [.addresses, .host].contains(rule.header), !rule.appends, rule.when == .constant(true) {
+                } else if rule.header == .addresses, !rule.appends, rule.when == .constant(true) {
                     let advice: String =
                         "if you add trusted_proxies, also set this header in request_headers, or backends get a visitor's value"
                     diagnostics.add(.mayBreak, rule.origin, advice)
@@ -84,8 +84,9 @@ extension ImportedConfig.Listener {
                 "clients in private networks can choose the address that backends get: narrow trusted_proxies to your proxies"
             diagnostics.add(.unprotected, rule.origin, advice)
         }
-        guard rule.header != .realIP || settings["trusted_headers"] != nil else { return }
+        guard rule.header != .realIP || trustedHeaders.contains("x-real-ip") else { return }
         guard rule.when == .constant(true) else {
+            if rule.header == .host || rule.header == .port, trustedHeaders == ["x-forwarded-for"] { return }
             let advice: String =
                 "backends get this header as a trusted proxy sends it: set or remove it in request_headers"
             diagnostics.add(.unprotected, rule.origin, advice)

@@ -19,8 +19,8 @@ extension ImportedConfig {
             (
                 isForwarding,
                 "Backends always receive X-Forwarded-For, -Proto, -Host, -Port, X-Real-IP and CDN-Loop, and "
-                    + "X-Forwarded-Prefix where a prefix is replaced. Clients' own Forwarded, X-Forwarded-* and "
-                    + "X-Real-IP are forwarded only from trusted_proxies, whose address is appended to X-Forwarded-For."
+                    + "X-Forwarded-Prefix where a prefix is replaced. Clients' own Forwarded, X-Forwarded-* and X-Real-IP are removed, "
+                    + "except that trusted_proxies may send -For (their address is appended), -Proto and the trusted_headers."
             ),
             (
                 isForwarding,

@@ -23,7 +23,7 @@ extension ImportedConfig {
 
 extension ImportedConfig.Listener {
     /// All strings in the listener's configuration that may contain a `${map:NAME}` reference.
-    fileprivate var templateStrings: [String] {
+    var templateStrings: [String] {
         var texts: [String] = Setting.mapping(settings).allStrings
         for route in routes {
             texts += Setting.mapping(route.settings).allStrings

@@ -14,6 +14,9 @@ extension ImportedConfig {
         }
         addTrustedProxies(diagnostics)
         for index in listeners.indices where listeners[index].kind == .http {
+            if listeners[index].settings["trusted_proxies"] != nil {
+                listeners[index].settings["trusted_headers"] = trustedHeaders(of: listeners[index])
+            }
             listeners[index].applyForwardingRules(readsClientIP: readsClientIP[index], diagnostics)
             if readsClientIP[index] { listeners[index].reportWiderTrust(diagnostics) }
         }
@@ -65,18 +68,14 @@ extension ImportedConfig {
         ) {
             $0.kind == .http && $0.routes.contains(where: \.isProxied) && $0.settings["trusted_proxies"] == nil
         }
-        let expectations: KeyValuePairs<String, String> = [
-            "trusted_proxies":
-                "trusted proxies must always send X-Forwarded-For, or address rules and limits read a client's Forwarded header",
-            "client_ip_header":
-                "the proxy must send one address in client_ip_header, or address rules and limits use the proxy's address or X-Forwarded-For",
-            "trusted_headers":
-                "trusted proxies must always set the trusted_headers, or address rules and limits read X-Forwarded-For",
-        ]
-        for (key, advice) in expectations {
-            report(advice) {
-                $0.settings[key] != nil && ($0.limitsEachClient || $0.routes.contains(where: testsClientIP))
-            }
+        func usesClientIP(_ listener: Listener) -> Bool {
+            listener.limitsEachClient || listener.routes.contains(where: testsClientIP)
+        }
+        report(
+            "the proxy must send one address in client_ip_header, or address rules and limits use the proxy's address or X-Forwarded-For"
+        ) { $0.settings["client_ip_header"] != nil && usesClientIP($0) }
+        report("trusted proxies must always set X-Real-IP, or address rules and limits read X-Forwarded-For") {
+            $0.trustedHeaders.contains("x-real-ip") && usesClientIP($0)
         }
         for key in ["trusted_proxies", "accept_proxy"] {
             let advice: String = "\(key) lists the private networks: replace them with your proxies' addresses"

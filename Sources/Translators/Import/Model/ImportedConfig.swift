@@ -17,6 +17,8 @@ struct ImportedConfig {
     var sourceConfigDefinesListeners = false
     /// Whether the proxy being imported passed X-Forwarded-* headers to backends unchanged.
     var passesForwardedHeaders = false
+    /// The lowercase names of forwarding headers whose incoming values are used by rules that need no setting in Apus.
+    var implicitlyUsedHeaders: Set<String> = []
     /// Whether backend responses could trigger internal redirects in the proxy being imported.
     var hasInternalRedirects = false
     /// The DNS servers as written, with an optional port, until they become `resolver.servers`.

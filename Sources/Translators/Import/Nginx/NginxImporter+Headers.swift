@@ -33,8 +33,10 @@ extension NginxImporter {
             let certain = scope.uniqueExpansion(value, keepsMapVariables: true) ?? value
             if Self.hopByHopHeaders.contains(name) { continue }
             if Self.isSetByApus(name, to: certain, in: scope) {
-                importedConfig.passesForwardedHeaders =
-                    importedConfig.passesForwardedHeaders || certain.contains(#/^\$(http|proxy)_x_forwarded/#)
+                if certain.contains(#/^\$(http|proxy)_x_forwarded/#) {
+                    importedConfig.passesForwardedHeaders = true
+                    importedConfig.implicitlyUsedHeaders.insert(name)
+                }
                 Self.exemptFromRemoval(header: name, in: &settings)
                 if certain == "$server_name" {
                     reportBehaviorDifference(header, "backends get the requested host in this header, not $server_name")
@@ -61,7 +63,7 @@ extension NginxImporter {
             settings.append([.text(name)], to: ["request_headers", "remove"])
         }
         if let host, !host.contains("${env:") { settings["rewrite.host"] = .text(host) }
-        Self.removeHeaderNameVariants(in: &settings, allowsUnderscores: scope.isOn("underscores_in_headers"))
+        if scope.isOn("underscores_in_headers") { Self.allowUnderscores(in: &settings) }
     }
 
     private static func isSetByApus(_ name: String, to value: String, in scope: NginxScope) -> Bool {
@@ -85,14 +87,12 @@ extension NginxImporter {
         }
     }
 
-    /// Strips request headers that imitate a set or removed header by using `_` or `.` as separators.
-    ///
-    /// nginx drops them, and backends may confuse them with the real header.
-    private static func removeHeaderNameVariants(in settings: inout Settings, allowsUnderscores: Bool) {
+    /// Lets spellings of a set or removed header with underscores pass, as `underscores_in_headers on` does.
+    private static func allowUnderscores(in settings: inout Settings) {
         let removed = (settings["request_headers.remove"]?.elements ?? []).compactMap(\.text)
         let names = (settings["request_headers.set"]?.settings.entries.map(\.key) ?? []) + removed
         guard !removed.contains("*"), names.joined().contains(where: { "-_.".contains($0) }) else { return }
-        settings["request_headers.remove_variants"] = allowsUnderscores ? "dotted" : "all"
+        settings["request_headers.remove_variants"] = "dotted"
     }
 
     /// Takes a header off the `request_headers.remove` list, so that the value that Apus sets automatically reaches the backend.
