@@ -378,7 +378,7 @@ let package = Package(
         .target(
             name: "Harness",
             dependencies: modules(
-                ["ApusConfiguration", "Base", "Cryptography", "Discovery", "Node", "TestSupport"],
+                ["ApusConfiguration", "Base", "Control", "Cryptography", "Discovery", "Node", "TestSupport"],
                 and: nio + logging + lifecycle
             ),
             path: "Tests/Harness"

@@ -61,7 +61,7 @@ cluster:
   address: "127.0.0.1:${GOSSIP[$name]}"
   join: [${seeds%, }]
   key_file: "$WORK/cluster.key"
-admin: {address: ["127.0.0.1:${ADMIN[$name]}", "unix:$WORK/$name.sock"]}
+admin: {address: ["127.0.0.1:${ADMIN[$name]}", "unix:$WORK/$name.sock"], commands: all}
 drain: {notice: 0s, deadline: 2s}
 YAML
 }

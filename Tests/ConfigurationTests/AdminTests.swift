@@ -66,20 +66,20 @@ struct AdminTests {
     }
 
     @Test(
-        "a remotely reachable address causes a warning",
+        "opening commands on a remotely reachable address causes a warning",
         arguments: ["0.0.0.0:9901", "[::]:9901", "10.0.0.5:9901", "[::ffff:10.0.0.5]:9901", "[fe80::1%eth0]:9901"]
     )
     func open(address: String) throws {
-        let found = try warnings("admin: {address: [\"127.0.0.1:1\", \"\(address)\"]}")
+        let found = try warnings("admin: {address: [\"127.0.0.1:1\", \"\(address)\"], commands: all}")
         #expect(found.count == 1)
         #expect(
             found.first?.hasSuffix(
-                "admin.address[1]: anyone who can reach \(address) may drain backends; set "
-                    + "token_file to require a token, or "
-                    + "'commands: socket' to reject commands over TCP"
+                "admin.address[1]: anyone who can reach \(address) may drain backends; "
+                    + "remove 'commands: all', or set token_file"
             ) == true
         )
-        #expect(try warnings("admin: {address: \"\(address)\", token_file: /t}") == [])
+        #expect(try warnings("admin: {address: \"\(address)\"}") == [])
+        #expect(try warnings("admin: {address: \"\(address)\", commands: all, token_file: /t}") == [])
         #expect(try warnings("admin: {address: [\"\(address)\", \"unix:/a\"], commands: socket}") == [])
     }
 
@@ -88,7 +88,7 @@ struct AdminTests {
         arguments: ["127.0.0.1:9901", "127.1.2.3:9901", "[::1]:9901", "[::ffff:127.0.0.1]:9901", "unix:/run/a.sock"]
     )
     func local(address: String) throws {
-        #expect(try warnings("admin: {address: \"\(address)\"}") == [])
+        #expect(try warnings("admin: {address: \"\(address)\", commands: all}") == [])
     }
 
     @Test("rejecting all commands causes a warning")

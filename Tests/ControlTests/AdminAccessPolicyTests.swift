@@ -98,8 +98,8 @@ struct AdminAccessPolicyTests {
         ]
     )
     func browserCommands(fields: [String], status: Int) async throws {
-        try await ServerHarness.with(server(ServerHarness.loopback, .init(allowedHostNames: ["lb.example.com"]))) {
-            endpoint in
+        let access = Configuration.AdminAccess(allowedHostNames: ["lb.example.com"], opensBasicCommands: true)
+        try await ServerHarness.with(server(ServerHarness.loopback, access)) { endpoint in
             for request in Request.openCommands {
                 try await expect(status, request, fields, at: endpoint)
             }
@@ -108,7 +108,7 @@ struct AdminAccessPolicyTests {
 
     @Test("non-browser clients may send any Host", arguments: ["apus", "lb-1.internal:9901", "evil.example"])
     func others(host: String) async throws {
-        try await ServerHarness.with(server()) { endpoint in
+        try await ServerHarness.with(server(ServerHarness.loopback, .init(opensBasicCommands: true))) { endpoint in
             for request in [Request.status, .metrics, .ready] + Request.openCommands {
                 try await expect(200, request, ["Host: \(host)"], at: endpoint)
             }
@@ -117,19 +117,39 @@ struct AdminAccessPolicyTests {
 
     // MARK: Tokens
 
-    @Test("without a token, TCP accepts only legacy commands and a Unix socket accepts all")
-    func withoutToken() async throws {
+    @Test("the owner's client commands a port, also after a restart and on any address of a wildcard")
+    func owner() async throws {
+        let port = try await ServerHarness.with(server(.ip("0.0.0.0", port: 0))) { bound in
+            if case .ip(_, let port) = bound { port } else { 0 }
+        }
+        let client = AdminClient(endpoint: .ip("127.0.0.2", port: port), timeout: .seconds(60), prefersOwnerToken: true)
+        for _ in 0..<2 {
+            let report = try await ServerHarness.with(server(.ip("0.0.0.0", port: port))) { _ in
+                try await ServerHarness.blocking { try client.checkConnectivity().report }
+            }
+            #expect(report == Self.report)
+        }
+    }
+
+    @Test("without a token, TCP accepts only basic commands, and only if they are opened", arguments: [false, true])
+    func withoutToken(isOpen: Bool) async throws {
         try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(
-                server(ServerHarness.loopback, .init(additionalListenAddresses: [.unix(path)]))
+                server(
+                    ServerHarness.loopback,
+                    .init(additionalListenAddresses: [.unix(path)], opensBasicCommands: isOpen)
+                )
             ) { tcp in
                 for request in Request.laterCommands {
                     try await expect(403, request, ["Host: x"], at: tcp)
                     try await expect(200, request, ["Host: x"], at: .unix(path))
                 }
                 for request in Request.openCommands {
-                    try await expect(200, request, ["Host: x"], at: tcp)
+                    try await expect(isOpen ? 200 : 403, request, ["Host: x"], at: tcp)
                     try await expect(200, request, ["Host: x"], at: .unix(path))
+                }
+                for request in [Request.status, .metrics, .ready] {
+                    try await expect(200, request, ["Host: x"], at: tcp)
                 }
             }
         }

@@ -35,7 +35,7 @@ struct ClusterOverviewTests {
     private func get(
         _ target: String,
         _ fields: String = "",
-        access: Configuration.AdminAccess = .init(),
+        access: Configuration.AdminAccess = .init(opensBasicCommands: true),
         tokens: AdminTokens? = nil
     ) async throws -> String {
         let server = ServerHarness.admin(ServerHarness.loopback, Self.sources, access: access, tokens: tokens)
@@ -80,6 +80,7 @@ struct ClusterOverviewTests {
         #expect(brief.contains(#""troubled":[{"backend":"one","reason":"connection refused","state":"down"}]"#))
         #expect(try await get("/v1/cluster?member=nobody").hasPrefix("HTTP/1.1 404 "))
         #expect(try await get("/v1/cluster?pol=web").hasPrefix("HTTP/1.1 400 "))
+        #expect(try await get("/v1/cluster", access: .init()).contains(#""commands_refused":"only the node's owner"#))
         #expect(
             try await get("/v1/cluster", access: .init(commandPolicy: .socket)).contains(
                 #""commands_refused":"commands are only accepted"#

@@ -42,9 +42,32 @@ struct OwnerTokenTests {
         #expect(OwnerToken("a", for: endpoint, in: path) == nil)
     }
 
+    @Test("a token is not read through a link, or from another user's directory")
+    func foreignFiles() throws {
+        guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }
+        let (path, token) = (directory.path, OwnerToken("a", for: endpoint, in: directory.path))
+        defer { withExtendedLifetime(token) {} }
+        #expect(OwnerToken.read(for: endpoint, in: path, of: geteuid() + 1) == nil)
+        let name = try #require(FileOperations.entryNames(in: path).first { $0.hasSuffix(".token") })
+        try #require(rename("\(path)/\(name)", "\(path)/moved") == 0 && symlink("moved", "\(path)/\(name)") == 0)
+        #expect(OwnerToken.read(for: endpoint, in: path) == nil)
+    }
+
+    @Test("each directory has a copy, and no other host's address has the token")
+    func copies() async throws {
+        try await ServerHarness.with(ServerHarness.admin()) { address in
+            let token = try #require(OwnerToken.read(for: address))
+            #expect(OwnerToken.directories().map { OwnerToken.read(for: address, in: $0) } == [token, token])
+            #expect(LocalTCPListener(accepting: address)?.user == geteuid())
+            guard case .ip(_, let port) = address else { return }
+            #expect(OwnerToken.address(named: .host("localhost", port: port)) == address)
+            #expect(OwnerToken.read(for: .ip("192.0.2.1", port: port)) == nil)
+        }
+    }
+
     @Test(
         "only the right token grants access",
-        arguments: [ControlServerRouter.AccessLevel.command, .clientData, .rollout]
+        arguments: [ControlServerRouter.AccessLevel.basicCommand, .command, .clientData, .rollout]
     )
     func access(level: ControlServerRouter.AccessLevel) throws {
         let policy = AdminAccessPolicy(at: endpoint, accessSettings: .init(), tokens: nil)

@@ -26,7 +26,7 @@ enum ServerHarness {
     static func admin(
         _ endpoint: Endpoint = loopback,
         _ sources: AdminHandlers = Fixtures.sources(),
-        access: Configuration.AdminAccess = .init(),
+        access: Configuration.AdminAccess = .init(opensBasicCommands: true),
         tokens: AdminTokens? = nil
     ) -> AdminServer {
         AdminServer(

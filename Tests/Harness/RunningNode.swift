@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Control
 import Logging
 import NIOPosix
 import Node
@@ -151,7 +152,7 @@ struct RunningNode: Sendable {
     /// Reloads the same configuration, as after changing a file that it references.
     func reloadUnchanged() async { await node.reloadConfiguration() }
 
-    /// Sends JSON to the admin API.
+    /// Sends JSON to the admin API, as the node's owner.
     func put(_ path: String, _ json: String) async throws -> Message { try await send("PUT", path, json) }
 
     /// Sends a DELETE to the admin API over a Unix socket.
@@ -169,7 +170,8 @@ struct RunningNode: Sendable {
         guard let admin = socket ?? address else { throw WireError.malformed("no admin") }
         let head =
             "\(method) \(path) HTTP/1.1\r\nHost: admin\r\nContent-Type: application/json\r\nConnection: close\r\n"
-        return try Client(admin).exchange("\(head)Content-Length: \(json.utf8.count)\r\n\r\n\(json)")
+        let token = OwnerToken.read(for: admin).map { "Authorization: Bearer \($0)\r\n" } ?? ""
+        return try Client(admin).exchange("\(head)\(token)Content-Length: \(json.utf8.count)\r\n\r\n\(json)")
     }
 
     /// Sends a GET to the admin API.

@@ -79,7 +79,7 @@ struct RuntimeBackendListTests {
             #expect(try node.get().status == 503)
             func reload(_ yaml: String) async throws -> Message {
                 try node.setFile(yaml)
-                return try await node.command("POST", "/v1/reload", "{}")
+                return try await node.postReload()
             }
             #expect(try await reload(empty).status == 200)
             #expect(try await reload(empty.replacing("[]", with: "['\(backends[0].address)']")).status == 200)

@@ -31,11 +31,7 @@ struct AdminAddressOption: ParsableArguments {
 
     /// Returns the `--admin` address, or else the default admin address, which is that of `apus@N` if `instance` is N.
     func endpoint(instance: Int?) -> Endpoint {
-        // Another user could listen on a second address of `localhost`, and must not get the node's token.
-        if case .host("localhost", let port) = self.given, OwnerToken.read(for: .ip("127.0.0.1", port: port)) != nil {
-            return .ip("127.0.0.1", port: port)
-        }
-        if let given = self.given { return given }
+        if let given = self.given { return OwnerToken.address(named: given) ?? given }
         if let instance { return Endpoint.unix(Self.firstInstanceAdminSocketPath).forInstance(instance) }
         // Prefer the systemd service's admin socket. A user who may not use it gets that error, unless they run a node.
         let mode: CInt = OwnerToken.read(for: Configuration.defaultAdminAddress) == nil ? F_OK : W_OK
@@ -64,7 +60,12 @@ struct AdminAddressOption: ParsableArguments {
     func client(instance: Int? = nil, timeout: Duration = .seconds(5)) throws -> AdminClient {
         let endpoint = self.endpoint(instance: instance)
         do {
-            return AdminClient(endpoint: endpoint, timeout: timeout, token: try token.token(for: endpoint))
+            return AdminClient(
+                endpoint: endpoint,
+                timeout: timeout,
+                token: try token.token(for: endpoint),
+                prefersOwnerToken: token.namedPath == nil
+            )
         } catch {
             Console.printError("apus: \(error)")
             throw ExitStatus.failed

@@ -20,15 +20,19 @@ struct TokenFileOption: ParsableArguments {
     )
     var path: String?
 
-    /// Returns the token for a node, if any.
+    /// The file that the option or the environment names.
+    var namedPath: String? {
+        let variable = getenv(Self.environmentVariable).map { String(cString: $0) } ?? ""
+        return self.path ?? (variable.isEmpty ? nil : variable)
+    }
+
+    /// Returns the token for a node from a token file, if any.
     ///
     /// The default file is used only for local nodes, so its token never leaks to another host.
     ///
     /// - Throws: If an explicitly specified file is invalid.
     func token(for endpoint: Endpoint) throws(TokenFile.LoadError) -> String? {
-        let variable = getenv(Self.environmentVariable).map { String(cString: $0) } ?? ""
-        if let named = self.path ?? (variable.isEmpty ? nil : variable) { return try TokenFile.read(at: named).first }
-        if let token = OwnerToken.read(for: endpoint) { return token }
+        if let namedPath { return try TokenFile.read(at: namedPath).first }
         guard endpoint.isLocalOnly, access(Self.defaultPath, R_OK) == 0 else { return nil }
         return try? TokenFile.read(at: Self.defaultPath).first
     }

@@ -11,6 +11,8 @@ extension Configuration {
         package var tokenFile: String?
         /// Which admin addresses accept state-changing commands; all by default.
         package var commandPolicy: CommandPolicy
+        /// Whether anyone who reaches a TCP port may drain, set weights and reload, as `commands: all` asks.
+        package var opensBasicCommands: Bool
 
         /// Which of the admin API's listening addresses accept state-changing commands.
         package enum CommandPolicy: String, Sendable, CaseIterable {
@@ -19,17 +21,19 @@ extension Configuration {
             case socket
         }
 
-        /// Creates admin API access settings, which are unrestricted by default.
+        /// Creates admin API access settings.
         package init(
             additionalListenAddresses: [Endpoint] = [],
             allowedHostNames: [String] = [],
             tokenFile: String? = nil,
-            commandPolicy: CommandPolicy = .all
+            commandPolicy: CommandPolicy = .all,
+            opensBasicCommands: Bool = false
         ) {
             self.additionalListenAddresses = additionalListenAddresses
             self.allowedHostNames = allowedHostNames
             self.tokenFile = tokenFile
             self.commandPolicy = commandPolicy
+            self.opensBasicCommands = opensBasicCommands
         }
     }
 }

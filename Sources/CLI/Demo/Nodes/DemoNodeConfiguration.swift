@@ -46,7 +46,7 @@ struct DemoNodeConfiguration {
                   unhealthy_threshold: 2
                 # All load comes from one address, so each failure has to count.
                 passive_health: {consecutive_failures: 3, window: 0s, base_ejection: 500ms, max_ejection: 1s}
-            admin: {address: ["127.0.0.1:0", "unix:\(adminSocket)"]}
+            admin: {address: ["127.0.0.1:0", "unix:\(adminSocket)"], commands: all}
             drain: {notice: 0s, deadline: 5s}
             log: {level: warning}
 

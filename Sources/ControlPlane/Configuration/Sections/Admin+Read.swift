@@ -33,6 +33,7 @@ struct AdminSection {
             let names = Configuration.AdminAccess.CommandPolicy.allCases.map(\.rawValue)
             return field.keyword(oneOf: names).flatMap(Configuration.AdminAccess.CommandPolicy.init)
         }
+        access.opensBasicCommands = access.commandPolicy == .all && section.field("commands") != nil
         self.warnOfLikelyMistakes(section)
     }
 
@@ -63,11 +64,10 @@ struct AdminSection {
                 "all commands are rejected: 'address' has no Unix socket; add one, such as unix:/run/apus/admin.sock"
             )
         }
-        guard section.field("token_file") == nil, access.commandPolicy == .all else { return }
+        guard section.field("token_file") == nil, access.opensBasicCommands else { return }
         for (endpoint, field) in addresses where !endpoint.isLocalOnly {
             field.reportWarning(
-                "anyone who can reach \(endpoint.text) may drain backends; set token_file to require a token, or "
-                    + "'commands: socket' to reject commands over TCP"
+                "anyone who can reach \(endpoint.text) may drain backends; remove 'commands: all', or set token_file"
             )
         }
     }

@@ -37,10 +37,16 @@ struct AdminAccessPolicy: Sendable {
             isUnixSocket || tokens != nil || accessSettings.commandPolicy == .socket ? nil : AdminTokens.randomToken()
     }
 
-    /// Why this admin address rejects commands that change state, such as draining a backend; nil if it accepts them.
-    var commandRejectionReason: String? {
-        guard !isUnixSocket, accessSettings.commandPolicy == .socket else { return nil }
-        return "commands are only accepted on a Unix socket, see admin.commands"
+    private var isReadOnly: Bool { !isUnixSocket && accessSettings.commandPolicy == .socket }
+
+    /// Why the caller may not drain a backend or send another basic command; nil if it may.
+    ///
+    /// The caller's token from `admin.token_file` is checked separately.
+    func commandRejectionReason(for request: ControlRequest) -> String? {
+        if isReadOnly { return "commands are only accepted on a Unix socket, see admin.commands" }
+        guard ownerToken != nil, !accessSettings.opensBasicCommands, !isFromOwner(request) else { return nil }
+        return "only the node's owner may send commands: run apus, or apus dashboard, on the node's host as root or "
+            + "as the user who started the node; for other callers, set admin.token_file"
     }
 
     /// Whether the caller may see client IP addresses and request paths, which requires a Unix socket or a token.
@@ -56,11 +62,13 @@ struct AdminAccessPolicy: Sendable {
     func authorize(_ request: ControlRequest, for accessLevel: ControlServerRouter.AccessLevel)
         throws(ControlServerRouter.Rejection)
     {
-        let isCommand = accessLevel == .command || accessLevel == .legacyCommand
+        let isCommand = accessLevel == .command || accessLevel == .basicCommand
         if isFromBrowser(request) { try authorizeBrowserRequest(request, isCommand: isCommand) }
         guard !isUnixSocket else { return }
         guard accessLevel != .rollout else { return try authorizeRollout(request) }
-        if isCommand, let commandRejectionReason { throw Rejection(.forbidden, commandRejectionReason) }
+        if accessLevel == .basicCommand || isCommand && isReadOnly, let reason = commandRejectionReason(for: request) {
+            throw Rejection(.forbidden, reason)
+        }
         if let tokens {
             guard
                 accessLevel == .probe || accessLevel == .dashboardAsset
@@ -72,8 +80,8 @@ struct AdminAccessPolicy: Sendable {
         } else if accessLevel == .command || accessLevel == .clientData, !isFromOwner(request) {
             throw Rejection(
                 .forbidden,
-                "this \(isCommand ? "command" : "report") requires a Unix socket or a token: run it as the user "
-                    + "who started the node (whose token is in \(OwnerToken.defaultDirectory)), "
+                "this \(isCommand ? "command" : "report") requires a Unix socket or a token: run it as root or as "
+                    + "the user who started the node, "
                     + "add a socket such as unix:/run/apus/admin.sock to admin.address, "
                     + "or set admin.token_file"
             )

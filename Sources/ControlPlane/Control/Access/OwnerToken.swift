@@ -1,22 +1,26 @@
 package import ApusConfiguration
 import Base
 import Glibc
+import NIOCore
 
-/// A file with a random token, which gives the user who started a node full access to one of its admin ports.
+/// A file with a random token, which gives the user who started a node, and root, full access to one of its admin ports.
 ///
-/// The node locks the file while it runs. The directory is in `/tmp`, because `XDG_RUNTIME_DIR` and `TMPDIR` can differ
-/// between the shells of one user.
+/// The node locks the file while it runs.
 package final class OwnerToken: Sendable {
-    package static var defaultDirectory: String { "/tmp/apus-\(geteuid())" }
-
     private let path: String
     private let descriptor: CInt
     private let directoryDescriptor: CInt
 
+    /// Returns the directories that each get a copy.
+    ///
+    /// `/tmp` may be read-only or private to a service, and systemd may clear `/dev/shm` when the user logs out.
+    /// `XDG_RUNTIME_DIR` and `TMPDIR` can differ between the shells of one user.
+    static func directories(of user: uid_t = geteuid()) -> [String] { ["/tmp/apus-\(user)", "/dev/shm/apus-\(user)"] }
+
     /// Writes the file, which exists as long as this object; returns nil if there is no private directory for it.
-    init?(_ token: String, for endpoint: Endpoint, in directory: String = defaultDirectory) {
+    init?(_ token: String, for endpoint: Endpoint, in directory: String) {
         _ = mkdir(directory, 0o700)
-        guard let path = Self.path(for: endpoint, in: directory) else { return nil }
+        guard let path = Self.path(for: endpoint, in: directory, of: geteuid()) else { return nil }
         // systemd-tmpfiles skips locked directories. Before version 254, it deletes old files even if they are locked.
         self.directoryDescriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         _ = flock(self.directoryDescriptor, LOCK_SH)
@@ -37,20 +41,49 @@ package final class OwnerToken: Sendable {
         close(descriptor)
     }
 
-    /// Returns the token for an admin address, if this user runs a node there.
-    package static func read(for endpoint: Endpoint, in directory: String = defaultDirectory) -> String? {
-        guard let path = path(for: endpoint, in: directory) else { return nil }
-        let descriptor: CInt = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
-        return flock(descriptor, LOCK_SH | LOCK_NB) == 0 ? nil : try? TokenFile.read(at: path).first
+    /// Returns the token for an admin address, if a node on this host listens there and this user may read its token.
+    package static func read(for endpoint: Endpoint) -> String? {
+        if let token = read(for: endpoint, of: geteuid()) { return token }
+        // Root may command another user's node, and a node on a wildcard address has all addresses of the host.
+        return LocalTCPListener(accepting: endpoint).flatMap { read(for: $0.endpoint, of: $0.user) }
     }
 
-    /// Returns the file's path, or nil unless the directory is private to this user.
-    private static func path(for endpoint: Endpoint, in directory: String) -> String? {
+    /// Returns the IP address of a host name, if there is a token for it.
+    ///
+    /// Another user could listen on a second address of that name, and must not get the token.
+    package static func address(named endpoint: Endpoint) -> Endpoint? {
+        guard case .host(let name, let port) = endpoint else { return nil }
+        if name == "localhost", read(for: .ip("127.0.0.1", port: port)) != nil { return .ip("127.0.0.1", port: port) }
+        guard let address = (try? SocketAddress.makeAddressResolvingHost(name, port: port))?.ipAddress else {
+            return nil
+        }
+        return read(for: .ip(address, port: port)).map { _ in .ip(address, port: port) }
+    }
+
+    private static func read(for endpoint: Endpoint, of user: uid_t) -> String? {
+        directories(of: user).compactMap { read(for: endpoint, in: $0, of: user) }.first
+    }
+
+    static func read(for endpoint: Endpoint, in directory: String, of user: uid_t = geteuid()) -> String? {
+        guard let path = path(for: endpoint, in: directory, of: user) else { return nil }
+        // Root must not be led to send a file that the directory's owner cannot read.
+        let descriptor: CInt = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+        guard descriptor >= 0 else { return nil }
+        defer { close(descriptor) }
+        var (status, bytes): (stat, [UInt8]) = (stat(), [UInt8](repeating: 0, count: 64))
+        guard fstat(descriptor, &status) == 0, status.st_uid == user, flock(descriptor, LOCK_SH | LOCK_NB) != 0 else {
+            return nil
+        }
+        let count: Int = Glibc.read(descriptor, &bytes, bytes.count)
+        guard count > 0, bytes[..<count].allSatisfy({ isalnum(CInt($0)) != 0 }) else { return nil }
+        return String(decoding: bytes[..<count], as: UTF8.self)
+    }
+
+    /// Returns the file's path, or nil unless the directory is private to the user.
+    private static func path(for endpoint: Endpoint, in directory: String, of user: uid_t) -> String? {
         var (status, network): (stat, stat) = (stat(), stat())
         guard case .ip(let address, let port) = endpoint, lstat(directory, &status) == 0,
-            status.st_uid == geteuid(), status.st_mode & (S_IFMT | 0o077) == S_IFDIR
+            status.st_uid == user, status.st_mode & (S_IFMT | 0o077) == S_IFDIR
         else { return nil }
         // The same address belongs to another process in each network namespace.
         _ = stat("/proc/self/ns/net", &network)

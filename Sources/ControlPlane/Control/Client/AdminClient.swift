@@ -10,8 +10,15 @@ package struct AdminClient: Sendable {
 
     private let endpoint: Endpoint
     private let timeout: Duration
+    private let token: String?
+    private let prefersOwnerToken: Bool
+
     /// The `Authorization` header line including CRLF, or empty if there is no token.
-    private let authorizationHeaderLine: String
+    private var authorizationHeaderLine: String {
+        // The owner's token is read for each request, because it changes when the node restarts.
+        let token: String? = (prefersOwnerToken ? OwnerToken.read(for: endpoint) : nil) ?? self.token
+        return token.map { "Authorization: Bearer \($0)\r\n" } ?? ""
+    }
 
     /// Creates a client without connecting.
     ///
@@ -19,10 +26,16 @@ package struct AdminClient: Sendable {
     ///   - endpoint: The node's admin address.
     ///   - timeout: The timeout for connecting and for each read.
     ///   - token: The bearer token, if the node requires one.
-    package init(endpoint: Endpoint, timeout: Duration = .seconds(5), token: String? = nil) {
+    ///   - prefersOwnerToken: Whether to send the node's ``OwnerToken`` instead, if this user can read one.
+    package init(
+        endpoint: Endpoint,
+        timeout: Duration = .seconds(5),
+        token: String? = nil,
+        prefersOwnerToken: Bool = false
+    ) {
         self.endpoint = endpoint
         self.timeout = timeout
-        self.authorizationHeaderLine = token.map { "Authorization: Bearer \($0)\r\n" } ?? ""
+        (self.token, self.prefersOwnerToken) = (token, prefersOwnerToken)
     }
 
     package func status() throws(AdminClientError) -> StatusReport {

@@ -2,6 +2,7 @@ package import ApusConfiguration
 package import Logging
 package import NIOCore
 import ServiceLifecycle
+import Synchronization
 
 /// The admin API server, which serves metrics, reports, commands and probes.
 ///
@@ -12,6 +13,8 @@ package final class AdminServer: Service {
     private let servers: [ControlServer]
     /// The content of each server's ``OwnerToken`` file, if it has one.
     private let ownerTokens: [String?]
+    /// The files of those tokens; nil until they are written.
+    private let tokenFiles: Mutex<[OwnerToken]?> = Mutex(nil)
     private let logger: Logger
 
     /// Creates a server, which does not listen until ``run()``.
@@ -45,7 +48,7 @@ package final class AdminServer: Service {
         self.logger = logger
     }
 
-    /// The bound primary address, available once the server listens on all addresses.
+    /// The bound primary address, available once the server listens on all addresses and its owner can command it.
     ///
     /// Throws ``ControlServerError`` if it cannot listen. The caller must ensure that ``run()`` is called.
     package var boundAddress: Endpoint {
@@ -62,6 +65,7 @@ package final class AdminServer: Service {
             }
             let first = try await servers[0].boundAddress
             if let stopped { throw stopped }
+            await writeOwnerTokens()
             return first
         }
     }
@@ -72,25 +76,31 @@ package final class AdminServer: Service {
     package func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for server in servers { group.addTask { try await server.run() } }
-            let files: [OwnerToken] = await writeOwnerTokens()
-            defer { withExtendedLifetime(files) {} }
+            await writeOwnerTokens()
+            defer { tokenFiles.withLock { $0 = [] } }
             // The first failure cancels the other servers.
             for try await _ in group {}
         }
     }
 
-    private func writeOwnerTokens() async -> [OwnerToken] {
-        var files: [OwnerToken] = []
+    /// Writes the token files, unless that has been done.
+    private func writeOwnerTokens() async {
+        var ports: [(token: String, address: Endpoint)] = []
         for (server, token) in zip(servers, ownerTokens) {
-            guard let token, let address = try? await server.boundAddress else { continue }
-            if let file = OwnerToken(token, for: address) {
-                files.append(file)
-            } else {
-                logger.notice(
-                    "cannot write a private token file; some commands need a Unix socket or admin.token_file",
-                    metadata: ["directory": "\(OwnerToken.defaultDirectory)"]
-                )
-            }
+            if let token, let address = try? await server.boundAddress { ports.append((token, address)) }
+        }
+        tokenFiles.withLock { files in
+            if files == nil { files = ports.flatMap { writeOwnerToken($0.token, for: $0.address) } }
+        }
+    }
+
+    private func writeOwnerToken(_ token: String, for address: Endpoint) -> [OwnerToken] {
+        let files: [OwnerToken] = OwnerToken.directories().compactMap { OwnerToken(token, for: address, in: $0) }
+        if files.isEmpty {
+            logger.notice(
+                "cannot write a private token file; commands need a Unix socket or admin.token_file",
+                metadata: ["directory": "\(OwnerToken.directories().joined(separator: ", "))"]
+            )
         }
         return files
     }

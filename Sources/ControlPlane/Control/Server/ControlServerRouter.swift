@@ -39,10 +39,8 @@ struct ControlServerRouter: Sendable {
         case command
         /// The route reads or changes the cluster-wide configuration, so it requires a Unix socket or a rollout token.
         case rollout
-        /// A command that is allowed over TCP if no token is configured.
-        ///
-        /// Do not use this for new commands.
-        case legacyCommand
+        /// A drain, weight or reload: a command that `admin.commands: all` opens to callers without a token.
+        case basicCommand
     }
 
     enum PathPattern: Sendable, Equatable {
@@ -97,7 +95,7 @@ struct ControlServerRouter: Sendable {
             let route = try route(for: request)
             try accessPolicy?.authorize(request, for: route.accessLevel)
             var request = request
-            request.commandRejectionReason = accessPolicy?.commandRejectionReason
+            request.commandRejectionReason = accessPolicy?.commandRejectionReason(for: request)
             request.mayRevealClientData = accessPolicy?.mayRevealClientData(to: request) ?? true
             let response: ControlResponse = try await route.handler(request)
             if let change = response.change {

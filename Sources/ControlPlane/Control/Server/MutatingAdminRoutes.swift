@@ -20,8 +20,8 @@ enum MutatingAdminRoutes {
     /// `DELETE /v1/members/{member}`.
     static func routes(_ handlers: AdminHandlers) -> [ControlServerRouter.Entry] {
         [
-            commandRoute(.PUT, .backend, .legacyCommand) { try await applyOverride($0, handlers) },
-            commandRoute(.PUT, .exactly("/v1/node"), .legacyCommand) { request in
+            commandRoute(.PUT, .backend, .basicCommand) { try await applyOverride($0, handlers) },
+            commandRoute(.PUT, .exactly("/v1/node"), .basicCommand) { request in
                 let command = try AdminCommandBodyCodec.parseNodeDrain(request.body)
                 let setDrain = command.isHostWide ? handlers.setHostDrain : handlers.setNodeDrain
                 try throwIfFailed(await setDrain(command.isDraining))
@@ -29,7 +29,7 @@ enum MutatingAdminRoutes {
                     "\(command.isDraining ? "drain" : "undrain") \(command.isHostWide ? "host" : "node")"
                 )
             },
-            commandRoute(.POST, .exactly("/v1/reload"), .legacyCommand) { request in
+            commandRoute(.POST, .exactly("/v1/reload"), .basicCommand) { request in
                 try AdminCommandBodyCodec.requireEmptyBody(request.body)
                 return try await reload(handlers)
             },
