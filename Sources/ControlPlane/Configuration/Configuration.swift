@@ -19,7 +19,7 @@ package struct Configuration: Sendable, Equatable {
     package var healthEndpoint: Health?
     /// The admin API address; nil with `admin: off`.
     ///
-    /// Default `127.0.0.1:9901`: local only, since without a token anyone can send commands.
+    /// Default `127.0.0.1:9901`: local only, since without a token anyone can read its reports.
     package var adminAddress: Endpoint?
     /// Who may use the admin API.
     package var adminAccess = AdminAccess()
@@ -119,7 +119,7 @@ package struct Configuration: Sendable, Equatable {
         package var conditionalOutputs: [AccessOutput] = []
         /// The access log format; JSON by default.
         package var accessFormat = AccessFormat.json
-        /// Whether secret query parameter values are redacted in the access log; true by default.
+        /// Whether secrets in URLs are redacted in the access log; true by default.
         package var redactsAccessLog = true
         /// The query parameters to redact in addition to the built-in ones.
         package var redactedParameters: [String] = []
