@@ -1,4 +1,4 @@
-import Synchronization
+package import Synchronization
 
 /// What the event loops know about each other's connections to one backend.
 ///
@@ -7,6 +7,8 @@ package final class BackendConnections: Sendable {
     private let open: Atomic<Int> = Atomic(0)
     /// The loops that have had an idle connection since they were last asked for one, most recent last.
     private let lenders: Mutex<[Int]> = Mutex([])
+
+    package let idleTimeouts: Mutex<LearnedIdleTimeouts> = Mutex(LearnedIdleTimeouts())
 
     /// The number of HTTP connections, without those that authentication has pinned to a client.
     package var openCount: Int { self.open.load(ordering: .relaxed) }

@@ -231,11 +231,12 @@ final class Exchange {
             let pooled =
                 pool.mayHavePerClientOrHostConnections
                 ? pool.takeDedicatedIdleConnection(for: self) : pool.takeIdleConnection(backend: backend)
-            guard let pooled else { break }
+            guard let pooled, !pool.setAsideIfExpiring(pooled, now: now) else { break }
             // A request that cannot be repeated is worth a system call to see a close that the loop has not handled yet.
             guard !self.stateMachine.isTreatedAsIdempotent, pooled.transport?.hasPeerClosed == true else {
                 return self.attach(pooled, pool: pool, now: now)
             }
+            pooled.recordIdleClose(at: now)
             pooled.close()
         }
         self.connect(to: backend, of: pool, now: now)

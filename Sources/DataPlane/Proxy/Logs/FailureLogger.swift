@@ -94,9 +94,7 @@ package final class FailureLogger: Sendable {
             fields = ["directory": directory, "cause": cause, "remedy": "run apus check as the node's user"]
         case .closedOnReuse(let pool):
             message = "backend closed a reused connection; the request cannot be repeated safely"
-            fields = [
-                "pool": pool, "remedy": "set 'timeouts.keepalive' below the backend's idle timeout, or 'keepalive: 0'",
-            ]
+            fields = ["pool": pool, "remedy": "if this recurs, check the backend for crashes, or set 'keepalive: 0'"]
         case .requestBuffersFull(let pool):
             message = "request buffers are full; streaming the pool's large request bodies"
             fields = ["pool": pool, "remedy": "add memory or nodes, or limit uploads with client_limit"]

@@ -18,6 +18,7 @@ extension PerLoopPoolState {
         let transport: Transport
         var address: SocketAddress?
         var announcedTimeout: UInt64?
+        var idleSince: UInt64 = 0
     }
 
     private struct LoanRequest: Sendable {
@@ -126,6 +127,10 @@ extension PerLoopPoolState {
         let upstream: UpstreamConnection? = self.takeUnpinnedConnection(to: backend)
         if upstream == nil || backend.idleConnections.isEmpty { self.setLender(of: backend, hasIdle: false) }
         guard let upstream else { return false }
+        if request.canReuse, self.setAsideIfExpiring(upstream, now: self.worker.now) {
+            request.finish(nil)
+            return true
+        }
         guard request.canReuse, upstream.isOpen, upstream.address.map(backend.shared.hasAddress) != false,
             let transport = self.detach(upstream)
         else {
@@ -134,7 +139,12 @@ extension PerLoopPoolState {
             return true
         }
         request.finish(
-            Loan(transport: transport, address: upstream.address, announcedTimeout: upstream.announcedTimeout)
+            Loan(
+                transport: transport,
+                address: upstream.address,
+                announcedTimeout: upstream.announcedTimeout,
+                idleSince: upstream.lastExchangeEndedAt
+            )
         )
         return true
     }
@@ -201,6 +211,7 @@ extension PerLoopPoolState {
             upstream.attach(connection)
         }
         (upstream.address, upstream.announcedTimeout, upstream.isReused) = (loan.address, loan.announcedTimeout, true)
+        upstream.lastExchangeEndedAt = loan.idleSince
         if !upstream.isHTTP2Stream {
             upstream.isCounted = true
             upstream.backend.shared.connections.addOpen(-1)

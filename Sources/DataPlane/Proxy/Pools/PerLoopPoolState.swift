@@ -226,7 +226,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     /// Keeps a connection alive for reuse, but only briefly if it exceeds the `keepalive` limit.
     ///
     /// A connection pinned to a client, as by NTLM, always gets the full idle timeout, since no other can replace it.
-    func keepIdleConnection(_ upstream: UpstreamConnection, now: UInt64) {
+    func keepIdleConnection(_ upstream: UpstreamConnection, now: UInt64, atMost limit: UInt64 = .max) {
         upstream.exchange = nil
         if self.settings.limitsReuseToSameClientOrHost, !upstream.isHTTP2Stream {
             self.evictOldestIdleConnection(toMakeRoomFor: upstream)
@@ -248,7 +248,11 @@ final class PerLoopPoolState: @unchecked Sendable {
         let time =
             isBrief
             ? min(Self.idleTimeoutOverKeepAliveLimit, self.settings.keepaliveTimeout) : self.settings.keepaliveTimeout
-        self.worker.timers.setDeadline(upstream, now: now, after: min(time, upstream.announcedTimeout ?? .max))
+        self.worker.timers.setDeadline(
+            upstream,
+            now: now,
+            after: min(min(time, limit), upstream.announcedTimeout ?? .max)
+        )
         upstream.resumeReading()
     }
 
@@ -285,11 +289,9 @@ final class PerLoopPoolState: @unchecked Sendable {
         }
     }
 
-    /// Removes an idle connection that has closed.
-    func removeIdleConnection(_ upstream: UpstreamConnection) {
-        if let index = upstream.backend.idleConnections.lastIndex(where: { $0 === upstream }) {
-            self.endIdle(upstream.backend.idleConnections.remove(at: index))
-        }
+    /// Removes an idle connection that has closed, and returns whether it was idle.
+    func removeIdleConnection(_ upstream: UpstreamConnection) -> Bool {
+        self.takeIdleConnection(backend: upstream.backend) { $0 === upstream } != nil
     }
 
     /// Closes a backend's idle connections.

@@ -60,7 +60,7 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     /// Keeps the last request counted as in flight at the backend until this connection is back in the pool.
     private var lease: BackendLease?
     /// When the last exchange on this backend connection ended, in monotonic nanoseconds.
-    private(set) var lastExchangeEndedAt: UInt64 = 0
+    var lastExchangeEndedAt: UInt64 = 0
     private var isReadPaused = false
     /// Whether the connection stays writable after the backend's half-close, as in a tunnel.
     private var allowsHalfClosure = false
@@ -235,7 +235,7 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
             return
         }
         guard self.exchange == nil else { return }
-        self.pool.removeIdleConnection(self)
+        if self.pool.removeIdleConnection(self) { self.recordIdleExpiry(at: now) }
         self.close()
     }
 }
@@ -307,8 +307,8 @@ extension UpstreamConnection: ConnectionDelegate {
         if let exchange = self.exchange {
             self.exchange = nil
             exchange.upstreamClosed(self, error: self.lastError)
-        } else {
-            self.pool.removeIdleConnection(self)
+        } else if self.pool.removeIdleConnection(self), !(error is ConnectionRetiredError) {
+            self.recordIdleClose(at: self.pool.worker.now)
         }
         self.transport = nil
     }

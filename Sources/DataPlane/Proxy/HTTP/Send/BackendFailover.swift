@@ -64,6 +64,10 @@ enum BackendFailover {
         if let failure = error as? HTTP2BackendError {
             return self.streamFailed(exchange, failure, pool: pool, now: now)
         }
+        // The close may have crossed the request, and requests at a steady interval would never let an idle one be seen.
+        if upstream.isReused, let sentAt = exchange.attempt?.lease.acquiredAt, now < sentAt &+ 1_000_000_000 {
+            upstream.recordIdleClose(at: sentAt)
+        }
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
         let isRejection = error.flatMap { BackendTLSError($0) }?.kind == .alert
         return self.attemptFailed(
