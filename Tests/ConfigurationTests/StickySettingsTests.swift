@@ -21,11 +21,11 @@ import Testing
         "backends: ['192.0.2.1:\(port)'], sticky: {\(sticky)}"
     }
 
-    @Test func onlyTablesWaitByDefault() throws {
+    @Test func onFullIsKeptAsWritten() throws {
         let pools = ["cookie: {}", "table: {}", "cookie: {}, on_full: wait", "table: {}, on_full: move"].map {
             pool($0)
         }
-        #expect(try load(pools).sticky.map(\.onFull) == [.move, .wait, .wait, .move])
+        #expect(try load(pools).sticky.map(\.onFull) == [nil, nil, .wait, .move])
     }
 
     @Test(arguments: [

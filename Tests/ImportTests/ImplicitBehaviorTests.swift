@@ -80,6 +80,7 @@ import Testing
         ("stick-table type ip size 1k expire 9d|stick on src", "cfg:5: different: pools.a.sticky.table.ttl"),
         ("stick on url_param(room)", "${query:room}"), ("stick on hdr(a) if TRUE", "if TRUE of stick on"),
         ("cookie S insert|server b 10.0.0.2:80 maxconn 4", "on_full: wait"),
+        ("stick-table type ip size 1k|stick on src|server b 10.0.0.2:80 maxconn 4", "on_full: wait"),
         (
             "cookie S insert|server b 10.0.0.2:80 cookie x|backend c|cookie S insert|server c 10.0.0.2:81 cookie x",
             #"name: b, address: "10.0.0.2:81""#

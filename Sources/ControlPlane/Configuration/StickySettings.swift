@@ -9,8 +9,8 @@ package struct StickySettings: Sendable, Equatable {
     ///
     /// Default 5 min, which lets active sessions continue for a while but bounds the drain.
     package var drainDeadline: Duration
-    /// Default `move` with a cookie, and `wait` with a table.
-    package var onFull: OnFull = .move
+    /// Nil, the default, waits, and moves the session only if the request would otherwise fail.
+    package var onFull: OnFull?
     /// The other pools whose cookies this pool accepts.
     package var siblings: [Sibling] = []
 

@@ -157,14 +157,14 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("a request and its session move if their backend is at its limit")
+    @Test("with on_full: move, a request and its session move if their backend is at its limit")
     func full() async throws {
         let latch = ThreadLatch()
         let sticky = try StickyBackends(2) { name, request in
             if request.target == "/held" { try? latch.wait() }
             return RawResponse.ok(name)
         }
-        let yaml = sticky.yaml("{cookie: {}}", keys: [0: "max_connections: 1", 1: "max_connections: 5"])
+        let yaml = sticky.yaml("{cookie: {}, on_full: move}", keys: [0: "max_connections: 1", 1: "max_connections: 5"])
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
             var cookie: String?
             while cookie == nil {

@@ -9,7 +9,7 @@ import Testing
     /// Returns a node whose backend 1 is full with a request for the returned room.
     private func busyNode(_ keys: String = "", isClustered: Bool = false) throws -> (StickyNode, Int, FakeConnection?) {
         let node = try StickyNode(
-            StickyNode.table + keys,
+            StickyNode.table.dropLast() + ", on_full: wait}" + keys,
             ports: [1, 2],
             backend: ", max_connections: 1",
             isClustered: isClustered,

@@ -39,13 +39,17 @@ package struct PoolPolicy: Sendable, Equatable {
     package let isSticky: Bool
     /// Whether a sticky session waits for its backend while that is full.
     package let sessionsWait: Bool
+    /// Whether a sticky session that cannot wait any longer moves to another backend.
+    package let sessionsMove: Bool
 
     /// Whether consecutive failures may eject a backend.
     package var ejects: Bool { self.ejectionMode != nil }
 
     init(_ pool: Pool) {
         self.eligibility = pool.singleActive != nil ? .singleActive : pool.isStrict ? .strict : .lenient
-        (self.isSticky, self.sessionsWait) = (pool.stickySessions != nil, pool.stickySessions?.onFull == .wait)
+        self.isSticky = pool.stickySessions != nil
+        self.sessionsWait = self.isSticky && pool.stickySessions?.onFull != .move
+        self.sessionsMove = pool.stickySessions?.onFull != .wait
         let trustsOnlyChecks: Bool
         switch self.eligibility {
         case .lenient: (trustsOnlyChecks, self.keepsDrainingSessions) = (false, true)

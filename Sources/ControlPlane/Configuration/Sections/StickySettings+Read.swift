@@ -10,7 +10,7 @@ extension StickySettings {
             .requiredField("name", hintIfMissing: "the application's header, such as mcp-session-id")?
             .headerName(except: ["cookie", "set-cookie"], remedy: "use 'app_cookie' for a cookie")
         let table: Table? = section.section("table").map(Table.read)
-        let onFull: OnFull = section.choice("on_full") ?? (table == nil ? .move : .wait)
+        let onFull: OnFull? = section.choice("on_full")
         let modes: [String] = ["cookie", "app_cookie", "app_header", "table"].filter { section.field($0) != nil }
         if modes.count > 1 {
             section.field(modes[1])?.reportError("'\(modes[0])' and '\(modes[1])' are mutually exclusive; remove one")

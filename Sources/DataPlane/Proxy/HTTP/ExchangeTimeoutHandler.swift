@@ -32,6 +32,7 @@ enum ExchangeTimeoutHandler {
             return .fail(.responseTimeout)
         }
         if let waiter = exchange.extras?.queuedRequest, waiter.isQueued {
+            if waiter.moveSession(now: now) { return .wait }
             waiter.observeWastedWait(now: now)
             return .fail(waiter.queueTimeoutReason)
         }

@@ -22,7 +22,7 @@ extension PoolAdmission {
             session.record(self.stickyMissReason(at: index, tried: tried))
         }
         guard let key = session.state.fallbackHashKey else { return nil }
-        if self.pool.settings.policy.sessionsWait, let index = session.targetBackend(in: self.pool, tried: tried) {
+        if self.staysIfFull(session, caller), let index = session.targetBackend(in: self.pool, tried: tried) {
             return self.pick(index, for: session, caller, priority, now: now)
         }
         guard self.acquirePoolSlot() else { return self.poolLimitReached() }
@@ -67,6 +67,30 @@ extension PoolAdmission {
         return .backend(other)
     }
 
+    /// Ends a session's wait for its backend and picks any other; nil if the waiter must fail instead.
+    ///
+    /// If the result is a wait, it is a new one in the pool's queue. The session's requests prefer the same substitute.
+    func moveSession(of waiter: any PoolWaiter, _ caller: AdmissionCaller, _ context: BackendPickContext, now: UInt64)
+        -> AdmissionResult?
+    {
+        guard let session = context.stickySession, session.wait != nil, !session.hasStoppedWaiting,
+            self.pool.settings.policy.sessionsWait, self.pool.settings.policy.sessionsMove
+        else { return nil }
+        session.hasStoppedWaiting = true
+        let wasQueued: Bool = waiter.isQueued
+        self.dequeue(waiter)
+        switch self.admit(caller, context, isQueued: wasQueued, now: now) {
+        case .lease(let lease): return .lease(lease)
+        case .wait(let reason): return session.wait == nil ? .wait(reason) : nil
+        case .rejected: return nil
+        }
+    }
+
+    private func staysIfFull(_ session: SessionAffinity, _ caller: AdmissionCaller) -> Bool {
+        self.pool.settings.policy.sessionsWait
+            && (!self.pool.settings.policy.sessionsMove || !session.hasStoppedWaiting && caller.mayWait(for: .capacity))
+    }
+
     private func stickyMissReason(at index: Int?, tried: TriedBackendIndices) -> StickySession.Result {
         guard let index else { return .removed }
         if tried.contains(index) { return .failed }
@@ -93,7 +117,7 @@ extension PoolAdmission {
         }
         let table: BackendSelectionTable = self.snapshot.selectionTable
         let staysIfFull: Bool =
-            self.pool.hasConnectionLimits && self.pool.settings.policy.sessionsWait && table.servesSessions(index)
+            self.pool.hasConnectionLimits && self.staysIfFull(session, caller) && table.servesSessions(index)
         guard staysIfFull, caller.mayWait(for: .capacity) else {
             let pick: Pick = self.pick(preferred: index, tried: TriedBackendIndices(), priority, now: now)
             return pick != .blocked(.recovery) ? pick : staysIfFull ? .blocked(.capacity) : nil

@@ -25,6 +25,8 @@ final class SessionAffinity {
     var queue: SessionQueue?
     /// Whether the session exceeded `queue.limit` to wait for the cluster to grant a slot.
     var isQueuedBeyondLimit: Bool = false
+    /// Whether the session has given up waiting for its full backend.
+    var hasStoppedWaiting: Bool = false
     /// Whether the client uses TLS.
     private let isSecure: Bool
     /// The cookie's `Domain`, if it depends on the request.

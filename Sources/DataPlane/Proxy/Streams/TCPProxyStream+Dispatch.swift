@@ -76,7 +76,22 @@ extension TCPProxyStream {
     var preferredBackend: PerLoopBackendState? { self.stickySession?.stickyBackend }
     var priority: QueuePriority { .normal }
 
+    /// Leaves the full backend of a sticky session for another, or returns false if the stream must end.
+    func moveSession(now: UInt64) -> Bool {
+        guard let pool = self.pool,
+            let result = pool.admission.moveSession(of: self, .tcpStream, self.pickContext, now: now)
+        else { return false }
+        switch consume result {
+        case .lease(let lease): self.connect(lease, now: now)
+        case .wait:
+            pool.admission.enqueue(self) { self.setDeadline(.queue, now: now, after: pool.settings.queueTimeout) }
+        case .rejected: return false
+        }
+        return true
+    }
+
     func rejectAsQueueFull() {
+        if self.moveSession(now: self.worker.now) { return }
         self.pool?.admission.dequeue(self)
         self.end(.queueFull)
     }

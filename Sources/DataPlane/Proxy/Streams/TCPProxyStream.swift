@@ -144,7 +144,7 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     override func deadlineReached(now: UInt64) {
         switch self.deadlinePurpose {
         case .preamble: self.preambleTimedOut(now: now)
-        case .queue: self.end(.queueTimeout)
+        case .queue: if !self.moveSession(now: now) { self.end(.queueTimeout) }
         case .connecting: self.connectTimedOut(now: now)
         case .idleCheck: self.checkIdle(now: now)
         case .lingering: self.endLingering(now: now)

@@ -52,14 +52,12 @@ extension HAProxyImporter {
             pool.comments.append(diagnostics.add(.broken, other.line.text, at: other.line.position, advice))
         }
         readStickRule(section, among: sections, &pool)
-        if pool.settings["sticky"] != nil, pool.settings["sticky.table"] == nil,
-            servers.contains(where: { $0.options["maxconn"] != nil })
-        {
-            pool.settings["sticky.on_full"] = "wait"
-        }
         readPassiveHealth(servers, &pool)
         if !readTrackedCheck(section, among: sections, &servers, &pool) { readHealthCheck(section, &servers, &pool) }
         readSingleWriter(section, servers, &pool)
+        if pool.settings["sticky"] != nil, servers.contains(where: { $0.options["maxconn"] != nil }) {
+            pool.settings["sticky.on_full"] = "wait"
+        }
         readSourceAddress(section, servers, &pool)
         let serversByName: [String: [HAProxyServer]] = Dictionary(grouping: servers, by: \.name)
         let sharedNames: [String]? = namesForSharedCookie(of: section, servers, among: sections)

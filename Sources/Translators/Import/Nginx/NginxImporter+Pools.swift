@@ -34,6 +34,9 @@ extension NginxImporter {
         for server in block where server.name == "server" {
             if let backend = backendSetting(server, &pool) { backends.append((backend, server.origin)) }
         }
+        if pool.settings["sticky"] != nil, backends.contains(where: { $0.0.settings["max_connections"] != nil }) {
+            pool.settings["sticky.on_full"] = "move"
+        }
         let failureOptions: [Set<String>] = block.filter { $0.name == "server" }.map { server in
             Set(server.arguments.filter { $0.hasPrefix("max_fails=") || $0.hasPrefix("fail_timeout=") })
         }

@@ -114,7 +114,21 @@ final class QueuedRequest: PoolWaiter {
         pool.worker.observations.addQueueLoss(in: pool)
     }
 
+    /// Leaves the full backend of a sticky session for another, or returns false if the request must fail.
+    func moveSession(now: UInt64) -> Bool {
+        guard let pool = self.exchange.pool, !self.isWaitingForBackendRecovery, !self.hasClientDisconnected(now: now),
+            let result = pool.admission.moveSession(of: self, .request, self.exchange.pickContext, now: now)
+        else { return false }
+        switch consume result {
+        case .lease(let lease): self.exchange.sendRequest(using: lease, of: pool, now: now)
+        case .wait(let wait): self.wait(for: wait, in: pool, after: self.failureBeforeQueueing, now: now)
+        case .rejected: return false
+        }
+        return true
+    }
+
     func rejectAsQueueFull() {
+        if self.moveSession(now: self.exchange.worker.now) { return }
         self.leaveQueue()
         self.exchange.respond(.queueFull, now: self.exchange.worker.now)
     }
