@@ -125,7 +125,7 @@ import Testing
     @Test("keeps require_tls and the PROXY protocol")
     func demands() throws {
         let yaml = try imported(host: "domains: ['*'], require_tls: EXTERNAL_ONLY", chain: "use_proxy_proto: true").yaml
-        #expect(yaml.contains("redirect: {scheme: https}") && yaml.contains("accept_proxy"), "\(yaml)")
+        #expect(yaml.contains("redirect: {scheme: https, status: 301}") && yaml.contains("accept_proxy"), "\(yaml)")
     }
 
     private static func service(_ path: String) -> String {

@@ -69,10 +69,10 @@ import Testing
         "redirects keep their targets",
         arguments: [
             ("location /new", "respond: {status: 302, headers: {location: /new}}"),
-            ("code 301 location https://b.example%[url]", "redirect: {scheme: https, host: b.example}"),
+            ("code 301 location https://b.example%[url]", "redirect: {scheme: https, host: b.example, status: 301}"),
             (
                 "code 301 location https://b.example%[path]",
-                "redirect: {scheme: https, host: b.example, strip_query: true}"
+                "redirect: {scheme: https, host: b.example, strip_query: true, status: 301}"
             ),
             (
                 "prefix /new drop-query",

@@ -86,7 +86,7 @@ import Testing
                       - match: {host: www.a.example, methods: [GET, HEAD]}
                         pool: app
                       - match: {methods: [GET, HEAD]}
-                        redirect: {scheme: http, host: www.a.example}
+                        redirect: {scheme: http, host: www.a.example, status: 301}
                       - respond: {status: 405}
                 """
             ),

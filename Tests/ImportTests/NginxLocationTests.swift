@@ -101,7 +101,7 @@ import Testing
         let yaml = try server(
             "add_header A b always; location /in/ { proxy_pass http://10.0.0.1; } location /out { deny all; }"
         ).yaml
-        for target in ["redirect: {path: /in/}", "respond: {status: 403}"] {
+        for target in ["redirect: {path: /in/, status: 301}", "respond: {status: 403}"] {
             #expect(yaml.contains("response_headers: {add: {A: b}}\n        \(target)"), "\(yaml)")
         }
     }
@@ -116,7 +116,7 @@ import Testing
     func innerDirectory() throws {
         let yaml = try server("location /a/ { location /a/b/ { expires 1h; proxy_pass http://10.0.0.1; } }").yaml
         let route =
-            "- match: {path: /a/b}\n        response_headers: {add: {Cache-Control: \"max-age=3600\"}}\n        redirect: {path: /a/b/}"
+            "- match: {path: /a/b}\n        response_headers: {add: {Cache-Control: \"max-age=3600\"}}\n        redirect: {path: /a/b/, status: 301}"
         #expect(yaml.contains(route), "\(yaml)")
     }
 

@@ -79,7 +79,7 @@ import Testing
                     address: "[::]:80"
                     routes:
                       - match: {host: www.a.example}
-                        redirect: {scheme: https, host: a.example}
+                        redirect: {scheme: https, host: a.example, status: 301}
                       - match: {host: x.a.example}
                         respond: {status: 411}
                       - match: {host: "*.a.example"}

@@ -48,7 +48,7 @@ import Testing
         "location /k/ { location /k/d/ { proxy_pass http://10.0.0.1; } } location ~ d$ { return 403; }",
     ])
     func redirected(locations: String) throws {
-        #expect(try action(locations) == "redirect: {path: /k/d/}")
+        #expect(try action(locations) == "redirect: {path: /k/d/, status: 301}")
     }
 
     @Test("hundreds of paths share a few routes", arguments: ["proxy_pass http://10.0.0.1;", "return 204;"])

@@ -114,7 +114,7 @@ struct KubernetesFixture {
                 switch route.target {
                 case .pool(let index): whole.pools[index].name
                 case .respond(let response): "\(response.status)"
-                case .redirect(let redirect): "\(redirect.status)"
+                case .redirect(let redirect): "\(redirect.status ?? 301)"
                 case .split, .named: "split"
                 }
             }

@@ -29,6 +29,17 @@ struct NginxCompatibilityTests {
         #expect(world.join().targets == ["301"])
     }
 
+    @Test("A permanent redirect to a URL with a query keeps the method", arguments: ["a=1&b=%2F?", "from=$host"])
+    mutating func redirectWithQuery(query: String) throws {
+        try world.ingress("shop/a", ["permanent-redirect": "https://b.test/new?\(query)"])
+        let redirects = world.join().routes.compactMap { route -> Route.Redirect? in
+            if case .redirect(let redirect) = route.target { redirect } else { nil }
+        }
+        let redirect = try #require(redirects.first)
+        #expect(redirect.status == nil && redirect.host == "b.test" && !redirect.stripsQuery)
+        #expect(redirect.query == .whole(query.replacing("$host", with: "${host}")))
+    }
+
     @Test("These snippets may only restate default request headers", arguments: ["auth-snippet", "server-snippet"])
     mutating func snippets(name: String) throws {
         try world.ingress("shop/a", [name: "proxy_set_header X-Forwarded-Host $http_host;"])

@@ -74,7 +74,7 @@ TRANSFERS = [
     Transfer("upload over the limit", "/limited", "client", 413),
     Transfer("upload without a password", "/private", "client", 401),
     Transfer("upload that forward_auth denies", "/authorized", "client", 403, attempts=(403,)),
-    Transfer("redirected upload", "/moved", "client", 301),
+    Transfer("redirected upload", "/moved", "client", 308),
     Transfer("upload to a dead backend", "/down", "client", 502),
     Transfer("upload that the backend rejects", "/h1", "client", 403, attempts=(403,), responds_early=True),
     Transfer("upload that an HTTP/2 backend rejects", "/h2", "client", 403, attempts=(403,), responds_early=True, holds=True),

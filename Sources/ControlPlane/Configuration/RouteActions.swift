@@ -78,8 +78,8 @@ extension Route {
 
     /// The `redirect` of a route, which always produces an absolute URI.
     package struct Redirect: Sendable, Equatable {
-        /// The redirect status: 301 (the default), 302, 303, 307 or 308.
-        package var status = 301
+        /// The redirect status: 301, 302, 303, 307 or 308; nil, the default, is 301 for GET and HEAD, and otherwise 308.
+        package var status: Int?
         /// The redirect's scheme, `http` or `https`; nil keeps the request's scheme.
         package var scheme: String?
         /// The host to redirect to, without a port; nil keeps the request's host.

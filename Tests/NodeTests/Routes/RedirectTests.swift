@@ -53,6 +53,13 @@ struct RedirectTests {
         #expect(seen == status)
     }
 
+    @Test("without a status, the method survives", arguments: ["GET", "POST", "PUT", "DELETE", "PROPFIND"])
+    func methods(method: String) async throws {
+        let request = get("/").replacing("GET", with: method)
+        #expect(try await location("{scheme: https}", request).0 == (method == "GET" ? 301 : 308))
+        #expect(try await location("{scheme: https, status: 301}", request).0 == 301)
+    }
+
     @Test("a path starting with // cannot redirect to another host, whatever Host the request has")
     func noOtherHost() async throws {
         let absolute = try await location("{path_prefix: /}", get("/old//evil.example"), match: "{path_prefix: /old}")
@@ -110,11 +117,11 @@ struct RedirectTests {
             let client = try node.client()
             try client.send(Request.with("POST", "/moved", body: "abc") + Request.get("/"))
             let moved = try client.response()
-            #expect(moved.status == 301 && moved["connection"] == nil)
+            #expect(moved.status == 308 && moved["connection"] == nil)
             #expect(try client.response().text == "ok")
             try client.send("POST /moved HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n")
             let last = try client.response()
-            #expect(last.status == 301 && last["connection"] == "close")
+            #expect(last.status == 308 && last["connection"] == "close")
             #expect(try client.hasEnded())
         }
     }

@@ -192,7 +192,7 @@ struct RequestBodyBasedRoutingTests {
             #expect(try client.exchange(post("x=1&tenant+id=a%26b", form)).text == "gold:x=1&tenant+id=a%26b")
             #expect(try client.exchange(post("x=1&tenant+id=a%26b")).text.hasPrefix("main:"))
             #expect(
-                try client.exchange(post("<a>\n<vip>1</vip></a>").replacing("POST /", with: "POST /r")).status == 301
+                try client.exchange(post("<a>\n<vip>1</vip></a>").replacing("POST /", with: "POST /r")).status == 308
             )
             #expect(try client.exchange(post(#"{"v": 2}"#)).text.hasPrefix("gold:"))
             #expect(try client.exchange(post(#"{"v": "2"}"#)).text.hasPrefix("main:"))

@@ -7,6 +7,16 @@ import Testing
 
 @Suite("Configurations of the previous release", .sockets, DedicatedThreadsTrait.cpuBound)
 struct ReleasedConfigurationTests {
+    /// The recorded values of omitted keys whose default has changed since the release.
+    private static let formerDefaults: [String] = [
+        "web.listeners[web].routes[5].target.redirect.status: 301",
+        "web.listeners[web].routes[7].target.redirect.status: 301",
+        "web.pools[web].stickySessions.onFull: move",
+        "web.pools[next].stickySessions.onFull: move",
+        "conditions.pools[tools].stickySessions.onFull: move",
+        "caches.pools[games].stickySessions.onFull: wait",
+    ]
+
     /// The names of a release's configuration files, without their extension.
     private static func names(of release: Release) throws -> [String] {
         let files = try FileManager.default.contentsOfDirectory(atPath: release.path(of: "configurations"))
@@ -25,7 +35,8 @@ struct ReleasedConfigurationTests {
         var lines = ValueSnapshot.lines(of: configuration, at: name)
         // Absent values are recorded only for the minimal configuration, which omits the most.
         if name != "minimal" { lines.removeAll { $0.hasSuffix(": none") || $0.hasSuffix(": []") } }
-        #expect(try release.missing(in: "configurations/\(name).txt", from: lines) == [])
+        let missing = try release.missing(in: "configurations/\(name).txt", from: lines)
+        #expect(missing.filter { !Self.formerDefaults.contains($0) } == [])
     }
 
     @Test("every released key is still known and used by a recorded configuration")

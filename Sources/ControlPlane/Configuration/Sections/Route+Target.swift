@@ -90,8 +90,8 @@ extension Route.Redirect {
         if redirect.stripsQuery, let field = section.field("query") {
             field.reportError("'query' and 'strip_query' are mutually exclusive; keep one")
         }
-        redirect.status = section.field("status")?.integer(in: 300...399) ?? redirect.status
-        if !allowedStatuses.contains(redirect.status) {
+        redirect.status = section.field("status")?.integer(in: 300...399)
+        if let status = redirect.status, !allowedStatuses.contains(status) {
             section.field("status")?.reportExpected("301, 302, 303, 307 or 308")
         }
         if ["scheme", "host", "port", "path", "path_prefix", "query"].allSatisfy({ section.field($0) == nil }) {

@@ -86,7 +86,7 @@ package struct PreparedDirectResponse: Sendable {
 /// Header injection and open redirects are impossible: the request's target and host are already validated, and in an
 /// absolute URI a path that begins with `//` is not an authority.
 package struct RedirectResponse: Sendable {
-    private let status: Int
+    private let status: Int?
     private let scheme: String?
     private let host: String?
     private let port: Int?
@@ -110,7 +110,10 @@ package struct RedirectResponse: Sendable {
 
     /// Builds the response; nil if an absolute URI is needed but the request has no host.
     package func response(for requestView: RequestView) -> RouteGeneratedResponse? {
-        var head = Array("HTTP/1.1 \(self.status) \(ReasonPhrase.forStatus(self.status))\r\nLocation: ".utf8)
+        // After a 301, clients repeat a POST as a GET without its body.
+        let method = requestView.parser.request.method
+        let status: Int = self.status ?? (method == .get || method == .head ? 301 : 308)
+        var head = Array("HTTP/1.1 \(status) \(ReasonPhrase.forStatus(status))\r\nLocation: ".utf8)
         if self.host == nil, requestView.parser.request.host.isEmpty {
             guard self.scheme == nil, self.port == nil else { return nil }
             // Use a relative reference. `/.` stops a leading `//` from being read as a host.
@@ -120,7 +123,7 @@ package struct RedirectResponse: Sendable {
             self.writePath(requestView, into: &head, escapesLeadingDoubleSlash: false)
         }
         head += "\r\nContent-Length: 0\r\n".utf8
-        return RouteGeneratedResponse(status: self.status, head: head)
+        return RouteGeneratedResponse(status: status, head: head)
     }
 
     private func writeOrigin(_ view: RequestView, into head: inout [UInt8]) {

@@ -30,7 +30,7 @@ extension EnvoyImporter {
                     )
                 }
                 var route = ImportedRoute(actionSettings: Settings())
-                route.actionSettings["redirect.scheme"] = "https"
+                route.actionSettings["redirect"] = ["scheme": "https", "status": "301"]
                 steps.append(.route(.not(.secure), route))
             }
             for route in host["routes"]?.elements ?? [] {
@@ -374,7 +374,7 @@ extension EnvoyImporter {
             .text(RouteMatchBuilder.withoutTrailingSlash($0))
         }
         let statuses = ["FOUND": "302", "SEE_OTHER": "303", "TEMPORARY_REDIRECT": "307", "PERMANENT_REDIRECT": "308"]
-        settings["status"] = redirect["response_code"]?.text.flatMap { statuses[$0] }.map { .text($0) }
+        settings["status"] = .text(redirect["response_code"]?.text.flatMap { statuses[$0] } ?? "301")
         if redirect["strip_query"]?.isTrue ?? false { settings["strip_query"] = "true" }
         return .mapping(settings)
     }

@@ -28,7 +28,7 @@ extension HAProxyRuleTranslator {
             route?.actionSettings["redirect.scheme"] = .text(scheme)
             if !slash.isEmpty { route?.actionSettings["redirect.path"] = .text("${path}" + slash) }
             if line.words.contains("drop-query") { route?.actionSettings["redirect.strip_query"] = "true" }
-            if status != 301 { route?.actionSettings["redirect.status"] = .text("\(status)") }
+            route?.actionSettings["redirect.status"] = .text("\(status)")
         } else if let target = optionValue("location"),
             let template = HAProxyFormatTranslator.translateFormatString(target, using: mapTranslator)
         {
@@ -90,7 +90,7 @@ extension HAProxyRuleTranslator {
         route.actionSettings["redirect.port"] = parts.output.3.map { .text(String($0)) }
         if path != "${path}" { route.actionSettings["redirect.path"] = .text(path) }
         if !target.hasSuffix(query) { route.actionSettings["redirect.strip_query"] = "true" }
-        if status != 301 { route.actionSettings["redirect.status"] = .text("\(status)") }
+        route.actionSettings["redirect.status"] = .text("\(status)")
         return route
     }
 }

@@ -51,11 +51,11 @@ extension NginxImporter {
     private static func trailingSlashRedirects(for paths: [String], headers: Settings) -> [RoutingTreeNode] {
         var route: ImportedRoute = ImportedRoute(actionSettings: Settings())
         route.settings = headers
+        route.actionSettings["redirect"] = ["path": "${path}/", "status": "301"]
         guard paths.count > 1 else {
             route.actionSettings["redirect.path"] = .text(RouteMatchBuilder.percentEncoded(paths[0]) + "/")
             return [.route(.condition(.path, [.exact(paths[0])]), route)]
         }
-        route.actionSettings["redirect.path"] = "${path}/"
         return StringMatchPattern.regexes(matchingAnyOf: paths.map { .exact($0) }).map {
             .route(.condition(.path, [StringMatchPattern(kind: .whole, text: $0)]), route)
         }

@@ -192,7 +192,7 @@ struct NginxVariableTranslator {
         guard isPlain, leadsElsewhere, [301, 302, 303, 307, 308].contains(status) else {
             return literalRedirect(target, status, keepsQuery: keepsQuery)
         }
-        if status != 301 { settings["status"] = .text("\(status)") }
+        settings["status"] = .text("\(status)")
         var route = ImportedRoute(actionSettings: Settings())
         route.actionSettings["redirect"] = .mapping(settings)
         return route

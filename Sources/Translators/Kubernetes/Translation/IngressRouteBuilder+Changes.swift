@@ -148,18 +148,39 @@ extension IngressRouteBuilder {
     var redirectSettings: Settings? {
         for (name, usual) in [("temporal-redirect", 302), ("permanent-redirect", 301), ("rewrite-target", 302)] {
             guard let target = annotations[name], name != "rewrite-target" || target.contains("://") else { continue }
-            let status = annotations.integer(forAnnotation: "\(name)-code", in: 300...308) ?? usual
-            if let keys = NginxSnippetTranslator.redirectAction(
+            let code: Int? = annotations.integer(forAnnotation: "\(name)-code", in: 300...308)
+            if var keys = NginxSnippetTranslator.redirectAction(
                 to: target,
-                status: status,
+                status: code ?? usual,
                 hasCaptureGroups: managedIngress.enablesRegexPaths
             ) {
+                if code == nil, usual == 301 { keys = self.redirectWithQuery(to: target, replacing: keys) ?? keys }
+                // The default status is 301 too, but keeps the method.
+                if code == nil, keys["redirect.status"] == "301" { keys["redirect.status"] = nil }
                 return keys
             }
             annotations.reportError(name, "has an unsupported variable, so the routes return 503")
             return Self.unavailableResponse.settings
         }
         return nil
+    }
+
+    /// Turns the fixed response for a URL with a query into a `redirect`, if that can express the URL.
+    private func redirectWithQuery(to target: String, replacing response: Settings) -> Settings? {
+        guard let location = response["respond.headers.location"]?.text, let mark = location.firstIndex(of: "?"),
+            var keys = NginxSnippetTranslator.redirectAction(
+                to: String(target.prefix { $0 != "?" }),
+                status: 301,
+                hasCaptureGroups: managedIngress.enablesRegexPaths
+            ), keys["redirect.strip_query"] != nil
+        else { return nil }
+        let query: Substring = location[mark...].dropFirst()
+        guard query.first != "?", !query.contains("#"), query.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) else {
+            return nil
+        }
+        keys["redirect.strip_query"] = nil
+        keys["redirect.query"] = .text(String(query))
+        return keys
     }
 
     // MARK: Responses
