@@ -64,6 +64,7 @@ start_example() {
         printf '%s\n' "log: {access: $WORK/access.log}" 'drain: {notice: 0s}'
     } >"$WORK/example.yaml"
     : >"$WORK/access.log"
+    rm -rf "$XDG_STATE_HOME"
     start node apus run "$WORK/example.yaml"
     NODE=$STARTED
     wait_until 20 apus status || die "the example under '$1' does not run: $(tail -n 3 "$WORK/node.log")"

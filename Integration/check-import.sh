@@ -114,6 +114,7 @@ start_imported() {
     "$APUS" check "$WORK/apus.yaml" >&2 || die "the configuration imported from ${1##*/} is invalid"
     cp "$WORK/apus.yaml" "$1.yaml"
     printf '\nadmin: {address: "unix:%s/apus.sock"}\n' "$WORK" >>"$WORK/apus.yaml"
+    rm -rf "$XDG_STATE_HOME"
     start apus "$APUS" run "$WORK/apus.yaml"
     wait_until 30 is_ready apus || die "no node starts with ${1##*/}: $(tail -n 3 "$WORK/apus.log")"
 }

@@ -57,13 +57,16 @@ test_with_sanitizer() {
         ASAN_OPTIONS=detect_leaks=0 Integration/test.sh --sanitize=address --skip 'HeapTrimmerTests|do_not_deepen_the_stack'
 }
 
-compare_imports() {
+compare_imports() (
+    XDG_STATE_HOME=$(mktemp -d)
+    export XDG_STATE_HOME
+    trap 'rm -rf "$XDG_STATE_HOME"' EXIT
     python3 -B Integration/import-differential/compare.py "$APUS" --count 1000 &&
         python3 -B Integration/import-differential/access.py "$APUS" --count 1000 &&
         python3 -B Integration/import-differential/protections.py "$APUS" --count 400 &&
         python3 -B Integration/import-differential/pools.py "$APUS" --count 300 &&
         python3 -B Integration/import-differential/caches.py "$APUS"
-}
+)
 
 build_release() {
     build_apus

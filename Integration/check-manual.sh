@@ -58,7 +58,6 @@ check_first_configuration() {
     expect "the README's command line serves" wait_until 20 curl --silent --fail http://127.0.0.1:8080/tiny
     expect "it lacks the backend that was added to the previous node" not bash -c 'apus pools | grep :9003'
     terminate "$STARTED" 30
-    rm /var/lib/apus/additions-*
 }
 
 status_begins_with() {

@@ -3,6 +3,8 @@
 # goes away at the end together with every process started here.
 
 WORK=$(mktemp -d "${TMPDIR:-/tmp}/apus.XXXXXX")
+# Keeps nodes without a state_directory from creating /var/lib/apus.
+export XDG_STATE_HOME=$WORK/state-home
 # shellcheck disable=SC2034 # for the scripts that source this file
 SUPPORT=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 GROUPS_STARTED=()

@@ -11,6 +11,8 @@ FROM scratch
 COPY --from=package /image /
 COPY --from=package --chown=65532:65532 /srv/empty /var/lib/apus
 COPY --from=package --chown=65532:65532 /srv/empty /run/apus
+# Keeps the state writable on a read-only file system.
+VOLUME /var/lib/apus
 USER 65532:65532
 # The ports for clients, health probes from a layer 4 load balancer, and cluster traffic (TCP and UDP).
 EXPOSE 8080 9902 7946 7946/udp

@@ -21,17 +21,22 @@ services:
   front:
     <<: *apus
     ports: ["80:8080"]
-    volumes: ["./front.yaml:/etc/apus/apus.yaml:ro"]
+    volumes: ["./front.yaml:/etc/apus/apus.yaml:ro", "front-state:/var/lib/apus"]
 
   apus:
     <<: *apus
     scale: 3
-    volumes: ["./node.yaml:/etc/apus/apus.yaml:ro"]
+    # Each node writes only the files of its own name, and a new container adopts those of earlier ones.
+    volumes: ["./node.yaml:/etc/apus/apus.yaml:ro", "state:/var/lib/apus"]
     secrets: [cluster-key]
 
   app:
     image: nginx:stable
     scale: 2
+
+volumes:
+  front-state:
+  state:
 
 secrets:
   cluster-key: {file: ./cluster.key}

@@ -30,6 +30,7 @@ def settings(dockerfile):
     return {
         "User": words["USER"],
         "ExposedPorts": {port if "/" in port else f"{port}/tcp": {} for port in words["EXPOSE"].split()},
+        "Volumes": {words["VOLUME"]: {}},
         "Entrypoint": json.loads(words["ENTRYPOINT"]),
         "Cmd": json.loads(words["CMD"]),
         "Healthcheck": {

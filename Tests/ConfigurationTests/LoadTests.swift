@@ -45,7 +45,14 @@ import Testing
         let configuration = try load(Sample.minimal)
         #expect(
             configuration.node
-                == .init(name: nil, host: nil, zone: nil, threadCount: nil, stateDirectory: "/var/lib/apus")
+                == .init(
+                    name: nil,
+                    host: nil,
+                    zone: nil,
+                    threadCount: nil,
+                    stateDirectory: "/var/lib/apus",
+                    isStateDirectoryDefault: true
+                )
         )
         #expect(configuration.cluster == nil)
         #expect(configuration.adminAddress == .ip("127.0.0.1", port: 9901))

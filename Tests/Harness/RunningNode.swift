@@ -276,6 +276,10 @@ func configuration(_ yaml: String) throws -> Configuration {
         file: "test.yaml",
         checkRegex: Node.regularExpressionError
     )
+    // Tests must neither read nor write the machine's state.
+    if configuration.node.isStateDirectoryDefault {
+        (configuration.node.stateDirectory, configuration.node.isStateDirectoryDefault) = ("/nonexistent", false)
+    }
     // When suites share a CPU, a peer can be starved for over a minute. Timeout tests set their own values.
     if !text.contains("timeouts") {
         for index in configuration.listeners.indices {

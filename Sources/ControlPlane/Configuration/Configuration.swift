@@ -78,8 +78,10 @@ package struct Configuration: Sendable, Equatable {
         package var threadCount: Int?
         /// The absolute path of the directory for persistent state, such as overrides.
         ///
-        /// Default `/var/lib/apus`, which systemd creates (`StateDirectory=`).
+        /// Default `/var/lib/apus`, unless that belongs to another user or configuration file.
         package var stateDirectory: String
+        /// Whether the file names no state directory, and none has been chosen for it yet.
+        package var isStateDirectoryDefault: Bool = false
         /// The maximum number of client connections, 1 to 10,000,000; further ones get 503.
         ///
         /// Nil (`auto`), the default, is half the open file limit, since each may need a backend connection.

@@ -7,7 +7,12 @@ extension Configuration {
 
 extension Configuration.NodeSettings {
     /// Defaults: the host name as the node name, no zone, and one event loop per core.
-    package static let defaults = Self(name: nil, threadCount: nil, stateDirectory: "/var/lib/apus")
+    package static let defaults = Self(
+        name: nil,
+        threadCount: nil,
+        stateDirectory: "/var/lib/apus",
+        isStateDirectoryDefault: true
+    )
 }
 
 extension Configuration.Cluster {

@@ -16,7 +16,7 @@ struct LogLevelTests {
         let (file, socket) = ("\(directory.path)/apus.yaml", "unix:\(directory.path)/admin")
         func write(_ level: String) throws {
             let yaml = """
-                node: {name: one, threads: 1}
+                node: {name: one, threads: 1, state_directory: \(directory.path)}
                 admin: {address: "\(socket)"}
                 drain: {notice: 0s, deadline: 1s}
                 listeners: {web: {address: "127.0.0.1:0", pool: web}}

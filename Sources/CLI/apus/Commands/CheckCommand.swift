@@ -59,7 +59,7 @@ struct CheckCommand: AsyncParsableCommand {
         -> Configuration
     {
         let fragment = RolloutConfigurationLoader.storedRolloutFiles(
-            for: localConfiguration,
+            for: localConfiguration.withStateDirectory(default: DefaultStateDirectory(file: file.path).find()),
             instanceCount: host.instanceCount
         ) {
             Console.printError("apus: warning: \($0)")

@@ -78,7 +78,7 @@ struct ExplainCommand: AsyncParsableCommand {
         do throws(InvalidConfigurationError) {
             let local = try ConfigurationFileArguments.load(path: path) { Console.printError($0) }
             let shared = RolloutConfigurationLoader.storedRolloutFiles(
-                for: local,
+                for: local.withStateDirectory(default: DefaultStateDirectory(file: path).find()),
                 instanceCount: SystemdSocketUnits().highestEnabledInstance
             ) {
                 Console.printError("apus: warning: \($0)")

@@ -94,6 +94,24 @@ struct RunCommand: AsyncParsableCommand {
         )
     }
 
+    /// Gives the configuration of a file that names no state directory the default one, which reloads must keep.
+    private static func chooseStateDirectory(_ configuration: Configuration, path: String?, logger: Logger)
+        -> (Configuration, default: String?)
+    {
+        let chosen: String? =
+            configuration.node.isStateDirectoryDefault ? path.map { DefaultStateDirectory(file: $0).create() } : nil
+        let directory: String = chosen ?? configuration.node.stateDirectory
+        if access(directory, X_OK) != 0, errno == EACCES {
+            logger.warning(
+                "cannot access the state directory",
+                metadata: ["remedy": "set node.state_directory to a directory of this user"]
+            )
+        } else if directory != configuration.node.stateDirectory {
+            logger.info("using a separate state directory", metadata: ["directory": "\(directory)"])
+        }
+        return (configuration.withStateDirectory(default: directory), chosen)
+    }
+
     /// Runs a node until it stops.
     ///
     /// On failure, prints the error and exits with 1.
@@ -112,12 +130,7 @@ struct RunCommand: AsyncParsableCommand {
         LoggingSystem.bootstrap { Node.logHandler(label: $0) }
         Node.applyLogSettings(of: configuration)
         let logger = Logger(label: "apus")
-        if access(configuration.node.stateDirectory, X_OK) != 0, errno == EACCES {
-            logger.warning(
-                "cannot access the state directory",
-                metadata: ["remedy": "set node.state_directory to a directory of this user"]
-            )
-        }
+        let (configuration, defaultDirectory) = Self.chooseStateDirectory(configuration, path: path, logger: logger)
         let directory: StateDirectory = StateDirectory(configuration, instance: instance, logger: logger)
         let shared = RolloutConfigurationLoader(configuration, instance: instance) {
             part,
@@ -126,6 +139,7 @@ struct RunCommand: AsyncParsableCommand {
             return try ConfigurationFileArguments.load(path: path, hostContext: host, adding: part) {
                 logger.warning("\($0)")
             }
+            .withStateDirectory(default: defaultDirectory ?? DefaultStateDirectory(file: path).find())
         }
         for error in shared.restoreErrors { logger.error("\(error)") }
         let containers = await Node.initialContainers(for: shared.initialConfiguration, of: Node.containerUpdates)

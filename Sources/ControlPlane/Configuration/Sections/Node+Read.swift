@@ -21,7 +21,8 @@ extension Configuration.NodeSettings {
                 $0.absolutePath(of: "a directory")
             }
         )
-        // Check only a custom state directory; systemd creates the default one when the service starts.
+        node.isStateDirectoryDefault = section.field("state_directory") == nil
+        // Check only a custom state directory; the default one is created at startup.
         if node.stateDirectory != defaults.stateDirectory,
             let problem = field.report.host.checkDirectoryWritable(node.stateDirectory)
         {

@@ -26,7 +26,9 @@ extension NodeProblem {
         }
         let onDemand: DomainService.Summary = readiness.onDemand.withLockedValue { $0 }
         if let text = onDemand.overdueProblem { problems.append(NodeProblem(.warning, .renewalOverdue, text)) }
-        problems += readiness.stateFiles.errors.map { NodeProblem(.warning, .stateFile, "cannot save \($0)") }
+        problems += readiness.stateFiles.errors.map {
+            NodeProblem(.warning, .stateFile, "cannot save \($0); check node.state_directory and its disk")
+        }
         var reportedPools: Set<String> = []
         for source in discovery.sourceStatuses {
             guard let text = PoolReport.DiscoverySource(source).problem, reportedPools.insert(source.pool).inserted
