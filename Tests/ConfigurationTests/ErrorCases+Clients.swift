@@ -24,11 +24,11 @@ extension ErrorMessageTests {
             """
         ),
         ErrorCase(
-            Sample.listener("trusted_proxies: 10.0.0.1", "trusted_headers: [x-forwarded-prot]"),
+            Sample.listener("trusted_proxies: 10.0.0.1", "trusted_headers: [x_forwarded_host]"),
             "9:23",
             """
-            listeners.web.trusted_headers[0]: must be x-forwarded-port, x-forwarded-prefix or x-real-ip, got \
-            x-forwarded-prot; did you mean "x-forwarded-port"?
+            listeners.web.trusted_headers[0]: Apus always removes this spelling; make the proxy send \
+            x-forwarded-host, and list that
             """
         ),
         ErrorCase(

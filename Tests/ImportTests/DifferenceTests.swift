@@ -64,7 +64,7 @@ import Testing
     @Test(
         "notes what a limit expects of a trusted proxy",
         arguments: [
-            ("X-Forwarded-For", "a client's Forwarded header"), ("X-Real-IP", "must send one address"),
+            ("X-Real-IP", "must send one address"),
             ("CF-Connecting-IP", "must send one address"),
         ],
         ["limit_req zone=z;", ""]

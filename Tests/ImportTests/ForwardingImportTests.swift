@@ -56,7 +56,7 @@ import Testing
             ("http-request set-header X-Forwarded-Proto http if !{ ssl_fc }", ["X-Forwarded-Proto: http"], []),
             ("http-request set-header X-Forwarded-Proto https if { ssl_fc }", [], []),
             ("http-request set-header X-Forwarded-Host %[hdr(host)] unless { hdr(x-forwarded-host) -m found }", [], []),
-            ("http-request del-header X-Forwarded-Host if { path /a }", [], [.unprotected]),
+            ("http-request del-header X-Forwarded-Host if { path /a }", [], []),
             ("http-request del-header X-Forwarded- -m beg", [], [.unprotected]),
         ] as [(String, [String], [ImportDiagnostic.Severity])]
     )
@@ -77,6 +77,27 @@ import Testing
     func widerTrustIsReported(directives: String, advice: String) throws {
         #expect(try server(directives).outcome.diagnostics.contains { $0.advice.contains(advice) })
         #expect(try !server(Self.realIP).outcome.diagnostics.contains { $0.advice.contains(advice) })
+    }
+
+    @Test(
+        arguments: [
+            ("", []), ("proxy_set_header X-Forwarded-Host $host;", []),
+            ("proxy_set_header X-Forwarded-User \"\";", []),
+            ("proxy_set_header X-Forwarded-Host $http_x_forwarded_host;", [.host]),
+            ("proxy_set_header X-User $http_x_forwarded_user;", [.other("x-forwarded-user")]),
+            ("if ($http_x_forwarded_ssl != on) { return 403; }", [.other("x-forwarded-ssl")]),
+        ] as [(String, [Listener.TrustedHeader])]
+    )
+    func onlyHeadersThatNginxReadsAreTrusted(directives: String, others: [Listener.TrustedHeader]) throws {
+        #expect(try server(Self.realIP + directives).configuration.listeners[0].trustedHeaders == [.addresses] + others)
+    }
+
+    @Test func onlyHeadersThatHAProxyReadsAreTrusted() throws {
+        let fallback = "http-request set-header X-Forwarded-Host %[hdr(host)] unless { hdr(x-forwarded-host) -m found }"
+        let imports = [try site(Self.setSource), try site("\(Self.setSource)\n\(fallback)"), try site(fallback)]
+        #expect(
+            imports.map { $0.configuration.listeners[0].trustedHeaders } == [[.addresses], [.addresses, .host], []]
+        )
     }
 
     @Test func hopCounts() throws {

@@ -58,14 +58,14 @@ import Testing
     @Test(arguments: [
         ("use-forwarded-headers: 'true', forwarded-for-header: CF-Connecting-IP", ["client_ip_header"]),
         ("use-forwarded-headers: 'true', forwarded-for-header: X-Forwarded-For", []),
-        ("enable-real-ip: 'true'", ["X-Forwarded-Host"]),
+        ("enable-real-ip: 'true'", ["X-Forwarded-Proto"]),
     ])
     func widerTrustIsReported(keys: String, hints: [String]) {
         let found = review(configMap("a", "proxy-real-ip-cidr: 10.0.0.1, \(keys)")).configMaps[0].diagnostics
         #expect(found.count == hints.count && zip(found, hints).allSatisfy { $0.message.contains($1) })
     }
 
-    @Test(arguments: [("", 1), (", proxy-real-ip-cidr: 10.0.0.0/8", 0)])
+    @Test(arguments: [("", 0), (", proxy-real-ip-cidr: 0.0.0.0/0", 1), (", proxy-real-ip-cidr: 10.0.0.0/8", 0)])
     func trustInEveryAddressIsAnAdvisory(networks: String, count: Int) {
         let found = review(configMap("a", "use-forwarded-headers: 'true'\(networks)")).configMaps[0].diagnostics
         #expect(found.count == count && found.allSatisfy { $0.isAdvisory && $0.message.contains("proxy-real-ip-cidr") })

@@ -96,7 +96,7 @@ struct ForwardedHeaderTests {
     func truthOfProxies() async throws {
         let backend = try Backend.responding()
         let routes = ["{match: {headers: {x-forwarded-host: shop.example}}, pool: main}", "{respond: {status: 403}}"]
-        let trusted = "trusted_proxies: 127.0.0.1"
+        let trusted = "trusted_proxies: 127.0.0.1\n    trusted_headers: x-forwarded-host"
         try await serve(routes: routes, pools: ["main": backend], listener: trusted) {
             (node: RunningNode) async throws in
             let client = try node.client()

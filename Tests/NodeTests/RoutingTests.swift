@@ -52,7 +52,8 @@ struct RoutingTests {
         let requests = ["X-Forwarded-Host: two.example", "Forwarded: host=two.example"].map {
             "GET / HTTP/1.1\r\nHost: one.example\r\n\($0)\r\n\r\n"
         }
-        #expect(try await route(routes, requests, listener: "trusted_proxies: 127.0.0.1") == ["a", "a"])
+        let trust = "trusted_proxies: 127.0.0.1\n    trusted_headers: x-forwarded-host"
+        #expect(try await route(routes, requests, listener: trust) == ["a", "a"])
     }
 
     @Test("the host of an absolute-form target overrides the Host header")

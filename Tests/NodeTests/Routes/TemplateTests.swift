@@ -50,7 +50,7 @@ struct TemplateTests {
         let (_, requests) = try await exchange(
             route,
             forwardedHeaders.map { get("/", $0) },
-            listener: "trusted_proxies: 127.0.0.1"
+            listener: "trusted_proxies: 127.0.0.1\n    trusted_headers: x-forwarded-host"
         )
         #expect(requests.map { $0["x-client"] } == ["203.0.113.9 4711 https 443", "203.0.113.9 - http 81"])
     }

@@ -17,7 +17,8 @@ struct TrustedProxyTests {
     @Test("forwarding headers are honored only from a trusted address")
     func believed() async throws {
         let backend = try Backend.responding()
-        try await serve(backend, listener: "trusted_proxies: [127.0.0.2, 10.0.0.0/8]") { node in
+        let trust = "trusted_proxies: [127.0.0.2, 10.0.0.0/8]\ntrusted_headers: [x-forwarded-host, forwarded]"
+        try await serve(backend, listener: trust) { node in
             let proxy = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
             _ = try proxy.get("/", Self.forwardedHeaders)
             let trusted = try #require(backend.requests.last)
@@ -68,6 +69,7 @@ struct TrustedProxyTests {
               web:
                 address: "127.0.0.1:0"
                 trusted_proxies: 127.0.0.1
+                trusted_headers: x-forwarded-host
                 routes: [{redirect: {scheme: https}}, {pool: main}]
             pools:
               main: {backends: ["\(backend.address)"], sticky: {cookie: {}}, algorithm: round_robin}

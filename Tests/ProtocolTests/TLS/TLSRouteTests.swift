@@ -112,7 +112,8 @@ struct TLSRouteTests {
     func clientCertificate() async throws {
         let forwardedHeader = "X-Forwarded-Client-Cert: Hash=1"
         let backend = try Backend.responding()
-        try await serve(backend, listener: "trusted_proxies: [127.0.0.2]") { node in
+        let listed = "trusted_headers: x-forwarded-client-cert"
+        try await serve(backend, listener: "trusted_proxies: [127.0.0.2]\n\(listed)") { node in
             let proxy = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
             _ = try proxy.get("/", forwardedHeader)
             _ = try node.client().get("/", forwardedHeader)
@@ -121,7 +122,7 @@ struct TLSRouteTests {
         let testCA = try OpenSSLTestCA()
         defer { testCA.remove() }
         let clientAuth = ", client_certificates: {ca: \(testCA.certificate), mode: optional}"
-        let trusting = "\n    trusted_proxies: [127.0.0.1]"
+        let trusting = "\n    trusted_proxies: [127.0.0.1]\n    \(listed)"
         try await secured(["{pool: main}"], tls: clientAuth, listener: trusting) { node, backend in
             let proxy = try OpenSSLClient(node.port)
             #expect(try proxy.exchange(Request.get("/", forwardedHeader)).status == 200)

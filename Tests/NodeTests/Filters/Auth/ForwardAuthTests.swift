@@ -225,7 +225,7 @@ struct ForwardAuthTests {
             "path: /",
             service,
             [Request.get("/x", headers)],
-            listener: "trusted_proxies: 127.0.0.1"
+            listener: "trusted_proxies: 127.0.0.1\n    trusted_headers: x-forwarded-host"
         )
         #expect(responses[0].status == 200 && requests[0]["x-forwarded-for"] == "203.0.113.9, 127.0.0.1")
         #expect(service.requests[0]["x-forwarded-for"] == "203.0.113.9")

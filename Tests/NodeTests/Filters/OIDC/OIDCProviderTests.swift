@@ -130,7 +130,8 @@ struct OIDCProviderTests {
     func forwardedHost(proxy: String, reported: String, expected: String) async throws {
         let site = try OIDCTestSite()
         defer { site.end() }
-        try await serve(yaml: site.yaml("\(site.openID()), trusted_proxies: [\(proxy)], pool: main")) {
+        let trust = "trusted_proxies: [\(proxy)], trusted_headers: x-forwarded-host"
+        try await serve(yaml: site.yaml("\(site.openID()), \(trust), pool: main")) {
             (node: RunningNode) async throws in
             let browser = MockBrowser(site.provider, at: node)
             browser.host = "a.example:8080\r\nX-Forwarded-Host: \(reported)"

@@ -86,6 +86,7 @@ final class CacheSchedule {
                 cache: \(isCached ? "{ttl: 500ms, stale_if_error: 1h}" : "off")
                 cors: {origins: ["https://en.example"]}
                 trusted_proxies: [192.0.2.1]
+                trusted_headers: [x-forwarded-host, forwarded]
                 routes:
                   - pool: main
                     request_headers: {set: {x-site: \(site)}}

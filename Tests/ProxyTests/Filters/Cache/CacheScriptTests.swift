@@ -63,6 +63,13 @@ import Testing
         }
     }
 
+    @Test(arguments: ["X-Forwarded-Host: b\r\n", "X-Forwarded-User: b\r\n", "Forwarded: host=b\r\n"])
+    func headersThatAProxyOnlyPassesOnDoNotSplitTheKey(line: String) throws {
+        let site = try CachedSite { $0.listeners[0].trustedHeaders = [] }
+        try site.fill()
+        #expect(try !site.send("X-Forwarded-For: 203.0.113.1\r\n\(line)").text.isEmpty)
+    }
+
     @Test func aProxyHeaderIsPartOfTheKey() throws {
         let site = try CachedSite(pool: ", send_proxy: v1")
         try site.fill()

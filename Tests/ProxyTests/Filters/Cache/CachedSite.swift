@@ -36,6 +36,7 @@ final class CachedSite {
                 address: "127.0.0.1:0"
                 cache: {ttl: 1s, stale_if_error: 1m}
                 trusted_proxies: [192.0.2.1]
+                trusted_headers: [x-forwarded-host, forwarded]
                 \(listener)
                 routes: [\(before){match: {path: /edit}, pool: other, cache: off}, {pool: main\(route)}]
             pools:
