@@ -88,7 +88,9 @@ extension FuzzTarget {
             isReady: true,
             creationTime: 0
         )
-        let reader = ContainerLabelParser(listeners: ["web"]) { RegularExpression.compilationError(for: $0) }
+        let reader = ContainerLabelParser(listeners: ["web"], exposesByDefault: true) {
+            RegularExpression.compilationError(for: $0)
+        }
         return compile(ConfigurationFragmentTable(reader.configurationFragments(of: [container]).parts))
     }
 

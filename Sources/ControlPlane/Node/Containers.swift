@@ -21,6 +21,7 @@ extension Node {
         let reader = ContainerLabelParser(
             listeners: docker.listenerNames,
             tlsListeners: docker.tlsListenerNames,
+            exposesByDefault: docker.exposesByDefault,
             checkRegex: { self.regularExpressionError($0) },
             checkFile: { self.validateFile($0, isStrict: false) }
         )

@@ -20,7 +20,7 @@ import Testing
     }
 
     private func backends(_ containers: Container...) throws -> [String] {
-        let reader = ContainerLabelParser(listeners: ["web"], checkRegex: { _ in nil })
+        let reader = ContainerLabelParser(listeners: ["web"], exposesByDefault: true, checkRegex: { _ in nil })
         return reader.configurationFragments(of: containers).parts.map { part in
             let addresses = part.tree.flowStyle.matches(of: #/address: ([0-9.:]+)/#).map { String($0.output.1) }
             return "\(part.origin): \(addresses.joined(separator: " "))"

@@ -15,11 +15,14 @@ struct LabelResult {
     var routes: [Route]
 
     /// Reads labels for the listeners `web` and `inside`, and requires the fragments to merge without errors.
-    init(_ containers: Container..., usesTLS: Bool = false) throws {
+    ///
+    /// Unlike on a node, `exposesByDefault` is the default, so that tests of other labels can omit `traefik.enable`.
+    init(_ containers: Container..., usesTLS: Bool = false, exposesByDefault: Bool = true) throws {
         let listeners = ["web", "inside"]
         let reader = ContainerLabelParser(
             listeners: listeners,
             tlsListeners: usesTLS ? ["web"] : [],
+            exposesByDefault: exposesByDefault,
             checkRegex: { $0 == "(" ? "missing )" : nil }
         )
         let (fragments, diagnostics) = reader.configurationFragments(of: containers)

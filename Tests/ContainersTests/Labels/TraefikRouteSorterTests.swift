@@ -138,11 +138,8 @@ import Testing
     }
 
     @Test func differencesAreReported() throws {
-        var implicit = container(2, "Host(`b.test`)")
-        implicit.labels["traefik.enable"] = nil
         for (second, words) in [
             (container(2, host), "already used by"), (container(2, api, ["priority": "1"]), "more specific"),
-            (implicit, "exposedByDefault"),
         ] {
             let result = try LabelResult(container(1, host), second)
             #expect(result.routes.count == 2 && result.differences.map { $0.contains(words) } == [true])

@@ -8,14 +8,18 @@ package struct DockerSourceSettings: Sendable, Equatable {
     package var listenerNames: [String]
     /// The names among ``listenerNames`` that terminate TLS.
     package var tlsListenerNames: Set<String> = []
+    /// Whether Traefik routers are served without `traefik.enable`; default false.
+    package var exposesByDefault: Bool = false
 }
 
 extension DockerSourceSettings {
     /// Reads the `docker` section; `listeners` are the static listeners that it may refer to.
     static func read(_ field: ConfigurationValue, staticListeners listeners: [Listener]) -> Self? {
-        guard let section = ConfigurationSection(field, keys: ["socket", "url", "listener"]) else { return nil }
+        let keys: [String] = ["socket", "url", "listener", "exposed_by_default"]
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var docker = Self(listenerNames: DynamicConfigSourceKind.docker.readListenerNames(section, among: listeners))
         docker.tlsListenerNames = Set(listeners.filter { $0.tls != nil }.map(\.name)).intersection(docker.listenerNames)
+        docker.exposesByDefault = section.read("exposed_by_default", default: false) { $0.boolean() }
         if let path = section.readOptional("socket", { $0.absolutePath(of: "the engine's socket") }) {
             docker.engineAddress = .unix(path)
         }

@@ -5,6 +5,7 @@ package struct ContainerLabelParser: Sendable {
     /// The listeners that accept container routes; the first is the default.
     let listenerNames: [String]
     private let tlsListeners: Set<String>
+    private let exposesByDefault: Bool
     let findRegexError: @Sendable (String) -> String?
     let checkReferencedFile: @Sendable (ReferencedFile) -> [ReferencedFileDiagnostic]
 
@@ -13,16 +14,18 @@ package struct ContainerLabelParser: Sendable {
     /// - Parameters:
     ///   - listeners: The listeners that accept container routes; the first is the default.
     ///   - tlsListeners: The listeners that terminate TLS.
+    ///   - exposesByDefault: Whether Traefik routers are served without `traefik.enable`.
     ///   - checkRegex: Returns the error in a PCRE2 regex, or nil if it is valid.
     ///   - checkFile: Validates a password hash from a label, and returns its problems.
     package init(
         listeners: [String],
         tlsListeners: Set<String> = [],
+        exposesByDefault: Bool = false,
         checkRegex: @escaping @Sendable (String) -> String?,
         checkFile: @escaping @Sendable (ReferencedFile) -> [ReferencedFileDiagnostic] = { _ in [] }
     ) {
         (self.listenerNames, self.findRegexError, self.checkReferencedFile) = (listeners, checkRegex, checkFile)
-        self.tlsListeners = tlsListeners
+        (self.tlsListeners, self.exposesByDefault) = (tlsListeners, exposesByDefault)
     }
 
     /// Returns the configuration fragments for all containers, and an error for each ignored label.
@@ -30,7 +33,8 @@ package struct ContainerLabelParser: Sendable {
         parts: [ConfigurationFragment], diagnostics: [DynamicConfigDiagnostic]
     ) {
         let middlewares = TraefikLabels.middlewares(of: containers)
-        var sites = ContainerReplicaGroup.groups(of: containers).map {
+        let isHidden: (Container) -> Bool = { !exposesByDefault && $0.lacksEnableLabel }
+        var sites = ContainerReplicaGroup.groups(of: containers.filter { !isHidden($0) }).map {
             ContainerTranslator(of: $0, among: containers, middlewares, labelReader: self)
         }
         for listener in listenerNames {
@@ -38,9 +42,10 @@ package struct ContainerLabelParser: Sendable {
                 TraefikRouteSorter(sites, listener: listener, usesTLS: tlsListeners.contains(listener))
                 .routeAndPoolBuilders
         }
+        let diagnostics: [DynamicConfigDiagnostic] =
+            sites.flatMap(\.diagnostics)
+            + ContainerReplicaGroup.groups(of: containers.filter(isHidden)).flatMap(\.hiddenRouterWarnings)
         var seen: Set<DynamicConfigDiagnostic> = []
-        return (
-            sites.compactMap(\.configurationFragment), sites.flatMap(\.diagnostics).filter { seen.insert($0).inserted }
-        )
+        return (sites.compactMap(\.configurationFragment), diagnostics.filter { seen.insert($0).inserted })
     }
 }

@@ -21,6 +21,27 @@ struct ContainerReplicaGroup {
         return NameSyntax.isValidName(name) ? name : "service"
     }
 
+    /// A warning for each router, for a group that is not served because it lacks `traefik.enable`.
+    var hiddenRouterWarnings: [DynamicConfigDiagnostic] {
+        let routers: [String] = newestContainer.labels.keys.compactMap { label in
+            let words: [Substring] = label.lowercased().split(separator: ".")
+            return words.count > 4 && words[0] == "traefik" && words[2] == "routers"
+                ? words.prefix(4).joined(separator: ".") : nil
+        }
+        return Set(routers).sorted().prefix(ContainerTranslator.maxLabelsPerContainer).map { router in
+            var warning = DynamicConfigDiagnostic(
+                origin: newestContainer.displayName,
+                keyPath: router,
+                message:
+                    "is not served without the label traefik.enable=true; add it or set docker.exposed_by_default: true, "
+                    + "or add traefik.enable=false to keep the container hidden",
+                isWarning: true
+            )
+            warning.isUpgradeStep = true
+            return warning
+        }
+    }
+
     /// Groups the enabled containers by Compose service, then merges groups with identical routes.
     static func groups(of containers: [Container]) -> [Self] {
         let labelled = containers.filter(\.isRoutingEnabled).sorted {
@@ -76,8 +97,8 @@ extension Container {
 
     func isLabelFalse(_ name: String) -> Bool { booleanLabels(named: name).contains { $0.isTrue == false } }
 
-    /// Whether the container is routed only because it has Traefik labels, without an explicit `enable` label.
-    var isRoutedWithoutEnableLabel: Bool {
+    /// Whether the container has neither Apus labels nor an `enable` label.
+    var lacksEnableLabel: Bool {
         !hasApusLabels && ["apus.enable", "traefik.enable"].flatMap(booleanLabels).isEmpty
     }
 

@@ -6,7 +6,7 @@ import ApusConfiguration
 /// label might restrict access, its route responds 503.
 struct ContainerTranslator {
     /// The maximum number of labels per container.
-    private static let maxLabelsPerContainer = 1_000
+    static let maxLabelsPerContainer = 1_000
 
     let replicaGroup: ContainerReplicaGroup
     private let allContainers: [Container]
@@ -71,13 +71,6 @@ struct ContainerTranslator {
             labelConfiguration.blockAllRoutes()
         }
         validatePoolsAndRoutes()
-        if !routes.isEmpty, group.newestContainer.isRoutedWithoutEnableLabel {
-            warnOfTraefikDifference(
-                "traefik.enable",
-                "the label is missing, but the container is served, whereas Traefik with exposedByDefault=false ignores it; "
-                    + "set it to true, or to false to hide the container"
-            )
-        }
     }
 
     mutating func warnOfTraefikDifference(_ label: String, _ message: String) {
