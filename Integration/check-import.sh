@@ -110,7 +110,7 @@ start_original() {
 
 # Imports a configuration and starts Apus with the result, which must have no errors.
 start_imported() {
-    "$APUS" import "$1" >"$WORK/apus.yaml" 2>"$WORK/remarks" || die "apus import ${1##*/}: $(cat "$WORK/remarks")"
+    "$APUS" import --accept-losses "$1" >"$WORK/apus.yaml" 2>"$WORK/remarks" || die "apus import ${1##*/}: $(cat "$WORK/remarks")"
     "$APUS" check "$WORK/apus.yaml" >&2 || die "the configuration imported from ${1##*/} is invalid"
     cp "$WORK/apus.yaml" "$1.yaml"
     printf '\nadmin: {address: "unix:%s/apus.sock"}\n' "$WORK" >>"$WORK/apus.yaml"
@@ -153,6 +153,17 @@ check_missing_certificate() {
     grep --quiet 'file missing: .*/gone.pem' "$WORK/remarks" || die "the missing certificate is not reported: $(cat "$WORK/remarks")"
 }
 
+# An import that loses a protection fails, and its result loads only without the line that says so.
+check_lost_protection() {
+    local status=0
+    echo 'server { listen 127.0.0.1:8080; proxy_cookie_flags ~ secure; location / { proxy_pass http://127.0.0.1:8001; } }' >"$WORK/lossy.conf"
+    "$APUS" import "$WORK/lossy.conf" >"$WORK/lossy.yaml" 2>"$WORK/remarks" || status=$?
+    ((status == 1)) || die "an import that loses cookie flags exits with $status"
+    if "$APUS" check "$WORK/lossy.yaml" 2>/dev/null; then die "a configuration with a lost protection loads"; fi
+    sed --in-place '/^protection_lost:/d' "$WORK/lossy.yaml"
+    "$APUS" check "$WORK/lossy.yaml" >&2 || die "a configuration with an accepted loss does not load"
+}
+
 write_keys
 start_backends
 start_relay
@@ -170,5 +181,7 @@ log "generated TCP pools"
 python3 -B "$APUS_ROOT/Integration/import-differential/pools.py" "$APUS" --count 60 || FAILED+=("TCP pools")
 log "missing certificate"
 check_missing_certificate
+log "lost protection"
+check_lost_protection
 if ((${#FAILED[@]} > 0)); then die "behavior differs after import: ${FAILED[*]}"; fi
 log "all imported configurations behave like the originals"

@@ -108,7 +108,7 @@ def compare(apus: str, command: list[str], template: str, name: str) -> bool:
         source, imported, address = (Path(directory, file) for file in ("source", "apus.yaml", "socket"))
         source.write_text(template.replace("@work@", directory))
         expected = shared_responses([*command, source], address)
-        result = subprocess.run([apus, "import", source], capture_output=True, text=True, check=True)
+        result = subprocess.run([apus, "import", "--accept-losses", source], capture_output=True, text=True, check=True)
         imported.write_text(result.stdout + "\nadmin: off\nlog: {level: error}\n")
         actual = shared_responses([apus, "run", imported], address)
     passed = bool(actual) and actual <= expected

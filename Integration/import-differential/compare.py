@@ -48,7 +48,7 @@ def observe_original_and_import(
     directory = source.parent
     command = ["nginx", "-e", "stderr", "-c"] if product == "nginx" else ["haproxy", "-db", "-f"]
     expected = observe_proxy([*command, str(source)], sites, directory / "source.log")
-    imported = subprocess.run([apus, "import", str(source)], capture_output=True, text=True)
+    imported = subprocess.run([apus, "import", "--accept-losses", str(source)], capture_output=True, text=True)
     if imported.returncode != 0:
         sys.exit(f"seed {sites[0].seed}: the import fails: {imported.stderr}")
     (directory / "apus.yaml").write_text(imported.stdout + "\nadmin: off\n")

@@ -121,7 +121,7 @@ def compare(apus: str, pools: list[Pool], directory: Path) -> None:
             proxy.kill()
     for pool in pools:
         pool.socket.unlink()
-    result = subprocess.run([apus, "import", "--strict", source], capture_output=True, text=True)
+    result = subprocess.run([apus, "import", "--strict", "--accept-losses", source], capture_output=True, text=True)
     if result.returncode != any(pool.is_closed for pool in pools):
         sys.exit(f"the import exits with {result.returncode}: {result.stderr}")
     imported.write_text(result.stdout + "\nadmin: off\n")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Fails if an import admits a request that nginx or HAProxy denies or limits, or reveals a header that they remove.
 
-A site is excused only if the report starts with its lost protection and --strict fails. The sites combine client certificates, limits,
+A site is excused only if the report starts with its lost protection and the import fails. The sites combine client certificates, limits,
 partial prefixes and conditional header rules. Every second group of eight seeds stands behind proxies instead, and also fails if the
 backend gets another client address or a forged header. Even seeds are for nginx. To repeat a failure, pass --seed SEED --count 1.
 """
@@ -149,8 +149,9 @@ def compare(apus: str, product: str, sites: list[GuardedSite | ProxiedSite], dir
     source, line_numbers = write_configuration(product, [*sites], directory)
     expected, actual, imported = observe_original_and_import(apus, product, source, [*sites])
     losses = "\n".join(itertools.takewhile(lambda line: ": protection lost: " in line, imported.stderr.splitlines()))
-    if losses and subprocess.run([apus, "import", "--strict", source], capture_output=True).returncode != 1:
-        sys.exit(f"seed {sites[0].seed}: --strict passes despite {losses}")
+    plain = subprocess.run([apus, "import", source], capture_output=True, text=True)
+    if (plain.returncode, "\nprotection_lost: " in plain.stdout) != (int(bool(losses)), bool(losses)):
+        sys.exit(f"seed {sites[0].seed}: the import exits with {plain.returncode} for these losses: {losses}")
     excused = {int(number) for number in re.findall(r"(?:conf:| \()(\d+)", losses)}
     totals: Counter[str] = Counter()
     for site, lines, originals, results in zip(sites, line_numbers, expected, actual, strict=True):

@@ -85,7 +85,7 @@ import Testing
             ("proxy_redirect http://a/ /b/;", "rewrite_back: {locations: {\"http://a/\": /b/}}", nil),
             ("proxy_redirect ~^/a /b;", nil, "1 notImported proxy_redirect ~^/a /b"),
             (
-                "proxy_cookie_path / \"/; Secure\";", nil, "1 notImported proxy_cookie_path / /; Secure"
+                "proxy_cookie_path / \"/; Secure\";", nil, "1 unprotected proxy_cookie_path / /; Secure"
             ),
             ("proxy_cookie_domain a.internal b.example;", "cookie_domains: {a.internal: b.example}", nil),
         ] as [(String, String?, String?)]

@@ -13,7 +13,8 @@ package struct FilePosition: Hashable, Sendable, CustomStringConvertible {
 package struct ImportDiagnostic: Hashable, Sendable {
     /// The severity, most severe first.
     package enum Severity: Int, Sendable, Comparable {
-        /// Apus may admit a request that the directive denied or limited, or reveal a header that it removed.
+        /// Apus may admit a request that the directive denied or limited, reveal a header that it removed, or omit
+        /// a cookie flag that it added.
         case unprotected
         /// The directive restricted access or selected a writer, so its routes or pool are now closed.
         case denied
@@ -120,7 +121,7 @@ final class ImportDiagnosticCollector {
     ///
     /// Returns comments for the generated file, one per distinct piece of advice.
     func recordAndMakeYAMLComments(for diagnostics: [ImportDiagnostic]) -> [String] {
-        let diagnostics = diagnostics.map(\.withTruncatedDirective)
+        let diagnostics = diagnostics.map(\.countingLostCookieFlags.withTruncatedDirective)
         for diagnostic in diagnostics where seenDiagnostics.insert(diagnostic).inserted {
             recordedDiagnostics.append(diagnostic)
         }
@@ -205,6 +206,13 @@ extension ImportDiagnostic {
         let words = directive.split(separator: " ")
         let count = words.first.map { HAProxyKeywordTable.twoWordKeywordPrefixes.contains(String($0)) } ?? false ? 2 : 1
         return words.prefix(count).joined(separator: " ")
+    }
+
+    /// The diagnostic as a lost protection, if its directive is not imported and adds cookie flags.
+    fileprivate var countingLostCookieFlags: Self {
+        var diagnostic: Self = self
+        if severity == .notImported, CookieFlags.areAdded(by: directive) { diagnostic.severity = .unprotected }
+        return diagnostic
     }
 
     /// A copy of the diagnostic whose directive text is truncated if it is too long.

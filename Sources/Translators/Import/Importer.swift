@@ -13,6 +13,7 @@ package struct Importer {
 
     /// The result of an import.
     package struct Outcome: Sendable {
+        /// The configuration as it runs once its lost protections, if any, are accepted.
         package var generatedYAML: String
         /// Diagnostics for directives that were not imported exactly, most severe first.
         package var diagnostics: [ImportDiagnostic]
@@ -22,6 +23,18 @@ package struct Importer {
         package var validationErrors: [String]
         /// Commands to run on the host before using the configuration.
         package var setupCommands: [String] = []
+
+        package var losesProtection: Bool { diagnostics.contains { $0.severity == .unprotected } }
+
+        /// The configuration with a line that keeps it from loading, if a protection is lost.
+        ///
+        /// The line follows the leading comments, which list the losses.
+        package var guardedYAML: String {
+            guard losesProtection else { return generatedYAML }
+            let line: String =
+                "\(Configuration.lostProtectionKey): replace or accept each loss above, then delete this line"
+            return generatedYAML.replacing("\n\n", with: "\n\n\(line)\n\n", maxReplacements: 1)
+        }
     }
 
     /// An error that aborts the import.

@@ -1,3 +1,4 @@
+import ApusConfiguration
 import ArgumentParser
 import Base
 import Import
@@ -30,6 +31,9 @@ struct ImportCommand: ParsableCommand {
     )
     var isStrict: Bool = false
 
+    @Flag(name: .customLong("accept-losses"), help: "Succeed even if a protection is lost, and let the result run.")
+    var acceptsLosses: Bool = false
+
     func run() throws {
         if files.first == "ingress", product == nil {
             return try IngressCompatibilityCheck.run(manifestPaths: Array(files.dropFirst()))
@@ -50,7 +54,8 @@ struct ImportCommand: ParsableCommand {
             Console.printErrors(error.lines)
             throw ExitStatus.badConfiguration
         }
-        guard Console.tryPrintUnescaped(String(outcome.generatedYAML.dropLast())) else { throw ExitStatus.failed }
+        let yaml: String = acceptsLosses ? outcome.generatedYAML : outcome.guardedYAML
+        guard Console.tryPrintUnescaped(String(yaml.dropLast())) else { throw ExitStatus.failed }
         Console.printErrors(outcome.diagnostics.reportLines + outcome.validationErrors)
         if !outcome.setupCommands.isEmpty {
             Console.printErrors(
@@ -59,6 +64,13 @@ struct ImportCommand: ParsableCommand {
             )
         }
         if !outcome.validationErrors.isEmpty { throw ExitStatus.badConfiguration }
+        if outcome.losesProtection, !acceptsLosses {
+            Console.printErrors([
+                "error: a protection is lost, so the result does not load; replace or accept each loss and delete the line "
+                    + "'\(Configuration.lostProtectionKey)', or pass --accept-losses"
+            ])
+            throw ExitStatus.failed
+        }
         if isStrict, outcome.diagnostics.contains(where: \.needsAction) { throw ExitStatus.failed }
     }
 }

@@ -33,6 +33,8 @@ struct ConfigurationSection {
             let message =
                 if keys.contains(name) {
                     "'\(entry.key)' is now '\(name)', which is also set; remove it"
+                } else if entry.key == Configuration.lostProtectionKey {
+                    "the import lost a protection; replace or accept each one marked PROTECTION LOST, then delete this line"
                 } else if unsupportedKeys.contains(entry.key) {
                     "not supported by this version; remove it"
                 } else {

@@ -9,6 +9,9 @@ extension Configuration {
         "certificates", "traces", "maps", "docker", "kubernetes", "rollout", "include",
     ]
 
+    /// The key with which `apus import` keeps a file from loading until someone has reviewed its lost protections.
+    package static let lostProtectionKey: String = "protection_lost"
+
     /// Parses the whole file; nil if its root is not a mapping.
     static func read(_ root: ConfigurationValue) -> Configuration? {
         guard let section = ConfigurationSection(root, keys: topLevelKeys) else { return nil }

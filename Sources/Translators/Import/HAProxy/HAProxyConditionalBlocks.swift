@@ -42,6 +42,8 @@ struct HAProxyConditionalBlocks {
                         && !sections.contains {
                             $0.name == name && $0.hasServers && !$0.lines.contains(where: \.deniesClients)
                         }
+                case "disabled": isSkipped
+                case "enabled": !isSkipped
                 default: isSkipped ? line.deniesClients : line.admitsClients
                 }
             guard affectsAccess else { continue }

@@ -267,7 +267,6 @@ extension HAProxyImporter {
         // Without `insert`, HAProxy puts a server's name into the application's own cookie.
         guard words.contains("insert") else { return pool.settings["sticky.app_cookie.name"] = .text(cookieName) }
         pool.settings["sticky.cookie.name"] = .text(cookieName)
-        if words.contains("secure") { pool.settings["sticky.cookie.secure"] = "true" }
         for (key, option) in [("ttl", "maxlife"), ("ttl", "maxidle"), ("domain", "domain")] {
             guard let index = words.firstIndex(of: option), words.indices.contains(index + 1) else { continue }
             let value = words[index + 1]
@@ -284,11 +283,20 @@ extension HAProxyImporter {
                 "Apus renews the cookie of an active client beyond maxlife"
             )
         }
-        for (option, value) in zip(words, words.dropFirst())
-        where option == "attr" && !value.lowercased().hasPrefix("samesite=") {
-            diagnostics.add(.notImported, "attr \(value)", at: line.position, "set cookie attributes in sticky.cookie")
+        for attribute in line.cookieAttributes {
+            switch attribute.lowercased() {
+            case "secure": pool.settings["sticky.cookie.secure"] = "true"
+            case "httponly": break
+            case let text where text.hasPrefix("samesite="):
+                pool.settings["sticky.cookie.same_site"] = .text(String(text.trimmingPrefix("samesite=")))
+            default:
+                diagnostics.add(
+                    .notImported,
+                    "attr \(attribute)",
+                    at: line.position,
+                    "set cookie attributes in sticky.cookie"
+                )
+            }
         }
-        let config = words.lazy.compactMap { $0.wholeMatch(of: #/(?i)samesite=(\w+)/#)?.output.1.lowercased() }.first
-        pool.settings["sticky.cookie.same_site"] = config.map { .text($0) }
     }
 }

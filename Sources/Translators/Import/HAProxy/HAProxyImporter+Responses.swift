@@ -154,7 +154,7 @@ extension HAProxyImporter {
             diagnostics.add(.changed, line.text, at: line.position, advice)
             return nil
         }
-        return "\(name)=\(value); path=/"
+        return (["\(name)=\(value)", "path=/"] + line.cookieAttributes).joined(separator: "; ")
     }
 }
 

@@ -43,7 +43,7 @@ final class HAProxyImporter {
     }
 
     func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
-        var sections: [HAProxySection] = try Self.parseSections(of: files)
+        var sections: [HAProxySection] = omittingDisabledProxies(try Self.parseSections(of: files))
         for section in sections where section.kind == "userlist" {
             userlistsByName[section.name] = HAProxyUserlist(section)
         }
@@ -67,6 +67,10 @@ final class HAProxyImporter {
         .map(\.text).joined(separator: "\n")
         let hasFrontends = sections.contains { $0.kind == "frontend" || $0.kind == "listen" }
         for section in sections where ["backend", "listen", ""].contains(section.kind) {
+            if section.isDisabled {
+                backendSectionsByName[section.name] = section
+                continue
+            }
             guard section.kind == "backend" || section.hasServers else {
                 if section.kind.isEmpty { importedConfig.comments += reportUnsupportedDirectives(section) }
                 continue
@@ -79,7 +83,28 @@ final class HAProxyImporter {
                 importedConfig.comments += reportUnsupportedDirectives(section)
             }
         }
-        for section in sections where ["frontend", "listen"].contains(section.kind) { readFrontend(section) }
+        for section in sections where ["frontend", "listen"].contains(section.kind) && !section.isDisabled {
+            readFrontend(section)
+        }
+        readOtherSections(sections)
+        for section in sections where section.kind == "cache" { reportCacheLines(of: section) }
+        recordIsolatedGroups(of: sections)
+        readGlobalSettings(sections)
+        readLogFormat(sections)
+        importedConfig.add(maps: mapTranslator.mapsByName)
+        importedConfig.reportMatchDifferences(diagnostics, sourceProxyName: "HAProxy")
+        let headerFetch = #/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#
+        if sections.flatMap(\.lines).contains(where: { $0.text.contains("hdr") && $0.text.contains(headerFetch) }) {
+            diagnostics.addGeneral(
+                "Apus reads a custom header as one value; HAProxy's hdr() splits it into comma-separated elements."
+            )
+        }
+        diagnostics.report(unread: sections.filter { !$0.isDisabled }.flatMap(\.unread))
+        return importedConfig
+    }
+
+    /// Reads the `resolvers` sections, and reports the kinds of section that have no equivalent.
+    private func readOtherSections(_ sections: [HAProxySection]) {
         for section in sections
         where !["frontend", "listen", "backend", "defaults", "global", "userlist", "http-errors", "cache", ""].contains(
             section.kind
@@ -95,20 +120,6 @@ final class HAProxyImporter {
                 ? "cluster nodes discover each other by gossip: see apus-cluster(7)" : "has no equivalent"
             importedConfig.comments.append(diagnostics.add(.notImported, text, at: section.position, advice))
         }
-        for section in sections where section.kind == "cache" { reportCacheLines(of: section) }
-        recordIsolatedGroups(of: sections)
-        readGlobalSettings(sections)
-        readLogFormat(sections)
-        importedConfig.add(maps: mapTranslator.mapsByName)
-        importedConfig.reportMatchDifferences(diagnostics, sourceProxyName: "HAProxy")
-        let headerFetch = #/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#
-        if sections.flatMap(\.lines).contains(where: { $0.text.contains("hdr") && $0.text.contains(headerFetch) }) {
-            diagnostics.addGeneral(
-                "Apus reads a custom header as one value; HAProxy's hdr() splits it into comma-separated elements."
-            )
-        }
-        diagnostics.report(unread: sections.flatMap(\.unread))
-        return importedConfig
     }
 
     /// Prepends to each section the lines of its `defaults`.
@@ -128,7 +139,7 @@ final class HAProxyImporter {
             }
             guard ["frontend", "listen", "backend"].contains(section.kind) else { return section }
             section.nonInheritedLines = section.lines
-            section.lines = (from ?? defaults) + section.lines
+            section.lines = (from ?? defaults).filter { !section.isDisabled || $0.words[0] == "mode" } + section.lines
             return section
         }
     }

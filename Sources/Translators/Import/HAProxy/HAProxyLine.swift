@@ -35,6 +35,14 @@ struct HAProxyLine: Hashable {
     /// The directive text and position, recorded on the routes that are generated from this line.
     var origin: ImportedRoute.SourceDirective { ImportedRoute.SourceDirective(directive: text, position: position) }
 
+    /// The flags and `attr` values of a `cookie` line, one attribute each.
+    var cookieAttributes: [String] {
+        zip(arguments, arguments.dropFirst()).flatMap { previous, word -> [String] in
+            guard previous == "attr" else { return ["httponly": ["HttpOnly"], "secure": ["Secure"]][word] ?? [] }
+            return word.split(separator: ";").map { $0.filter { !$0.isWhitespace } }.filter { !$0.isEmpty }
+        }
+    }
+
     /// The value of an option.
     func word(after option: String) -> String? { words.drop { $0 != option }.dropFirst().first }
 }
@@ -52,6 +60,7 @@ struct HAProxySection {
     /// The lines written in the section itself, set only if ``lines`` also includes those inherited from `defaults`.
     var nonInheritedLines: [HAProxyLine]?
     var position: FilePosition
+    var isDisabled: Bool = false
 
     /// A line that enables the stats page, as any `stats` setting does.
     var statsPageLine: HAProxyLine? {

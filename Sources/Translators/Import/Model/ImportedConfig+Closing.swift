@@ -25,9 +25,10 @@ extension ImportedConfig {
     /// Replaces each FastCGI route that a lost protection may apply to with a 501.
     mutating func closeUnprotectedScripts(_ diagnostics: ImportDiagnosticCollector) {
         let scriptPools: Set<String> = Set(pools.filter { $0.settings["fastcgi"] != nil }.map(\.name))
-        let losses: [FilePosition] = diagnostics.recordedDiagnostics.filter { $0.severity == .unprotected }.map(
-            \.position
-        )
+        // The cookies of proxied responses do not concern scripts.
+        let losses: [FilePosition] = diagnostics.recordedDiagnostics.filter {
+            $0.severity == .unprotected && !$0.directive.hasPrefix("proxy_cookie_")
+        }.map(\.position)
         guard !scriptPools.isEmpty, !losses.isEmpty else { return }
         for listener in listeners.indices {
             for (index, route) in listeners[listener].routes.enumerated() {

@@ -26,6 +26,8 @@ package enum NginxSnippetTranslator {
         package var unsupportedDirectives: [String] = []
         /// Whether ignoring an unsupported directive is unsafe, because it may deny clients or strip request data such as headers.
         package var restrictsAccess = false
+        /// Whether an unsupported directive removes a response header or adds cookie flags.
+        package var losesProtection: Bool = false
 
         package static let empty: Self = Self()
     }
@@ -107,6 +109,12 @@ package enum NginxSnippetTranslator {
             if repeatsApusDefault(directive) || snippet.applyIfResponseHeaderDirective(directive) { continue }
             if !snippet.unsupportedDirectives.contains(directive.name) {
                 snippet.unsupportedDirectives.append(directive.name)
+            }
+            for inner in [directive] + directive.descendants
+            where ["more_clear_headers", "proxy_hide_header"].contains(inner.name)
+                || CookieFlags.areAdded(by: inner.text)
+            {
+                snippet.losesProtection = true
             }
             for inner in [directive] + directive.descendants
             where accessControlDirectivePrefixes.contains(where: inner.name.hasPrefix) || inner.name.contains("_by_lua")

@@ -79,7 +79,6 @@ extension HAProxyKeywordTable {
         "option accept-invalid-http-response": .changed("Apus replaces invalid responses with 502"),
         "option accept-unsafe-violations-in-http-response": .changed("Apus replaces invalid responses with 502"),
         "dispatch": .broken("list the backends in a pool"),
-        "disabled": .unprotected("remove the disabled section and import again"),
         "email-alert": .notImported("Apus sends no email: alert on apus_backend_up in Prometheus"),
         "rate-limit": .unprotected("set rate_limit for the listener"),
         "force-persist": .notImported("in Apus, a drained backend keeps its sticky clients"),

@@ -42,7 +42,7 @@ enum HAProxyKeywordTable {
     /// Keywords that have dedicated import code.
     private static let handledKeywords = [
         "acl", "bind", "server", "default-server", "server-template", "use_backend", "default_backend", "mode",
-        "use-server",
+        "use-server", "disabled",
         "balance", "hash-type", "hash-balance-factor",
         "cookie", "redirect", "block", "monitor", "monitor-uri", "monitor-net", "stick-table", "log",
         "log-format", "hard-stop-after", "retry-on", "from", "errorfile", "compression algo", "compression type",
