@@ -32,7 +32,9 @@ import Testing
         default:
             let fallback = #", "defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}"#
             let more = any(["", #", "tls": [{"secretName": "tls"}]"#]) + any(["", "", fallback])
-            let (annotations, host, path) = (any(annotations), any(hosts), any(["/", "/b"]))
+            let (annotations, host, path) = (
+                any(annotations), any(hosts), any(["/", "/b", "/.well-known/acme-challenge/t"])
+            )
             try world.ingress(key, annotations, host: host, path: path, spec: #""ingressClassName": "nginx"\#(more)"#)
         }
     }
@@ -57,11 +59,14 @@ import Testing
             + (tls?.inMemoryCertificates.map { "\($0)" } ?? []) + (tls?.acmeNames ?? [])
     }
 
-    @Test("incremental updates match a fresh translation", arguments: [false, true])
-    func same(hasExclusiveHosts: Bool) throws {
+    @Test(
+        "incremental updates match a fresh translation with the same host reservations",
+        arguments: [nil, false, true]
+    )
+    func same(hasExclusiveHosts: Bool?) throws {
         func fresh() throws -> KubernetesFixture {
             try KubernetesFixture(
-                ", exclusive_hosts: \(hasExclusiveHosts)",
+                hasExclusiveHosts.map { ", exclusive_hosts: \($0)" } ?? "",
                 tls: "auto",
                 top: "certificates: {acme_server: letsencrypt}"
             )
@@ -69,9 +74,13 @@ import Testing
         var (world, random) = (try fresh(), UInt64(0))
         for step in 0..<(Simulations.areComplete ? 300 : 30) {
             for _ in 0...step % 3 { try Self.change(&world, &random) }
+            world.advanceTime(to: step * 100)
+            let followed: [String] = Self.description(of: world.join())
             var other = try fresh()
             other.objects = world.objects
-            let (followed, started) = (Self.description(of: world.join()), Self.description(of: other.join()))
+            other.advanceTime(to: step * 100)
+            other.adopt(world.hostReservations)
+            let started: [String] = Self.description(of: other.join())
             try #require(followed == started, "step \(step)")
         }
     }

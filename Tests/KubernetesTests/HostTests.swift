@@ -31,7 +31,7 @@ struct HostTests {
 
     @Test("the older Ingress owns a path, even against a regex, until the newer one inherits it")
     func older() throws {
-        var world = try KubernetesFixture()
+        var world = try KubernetesFixture(", exclusive_hosts: false")
         try world.ingress("shop/z", path: "/a")
         try world.ingress("other/a", ["use-regex": "true"], path: "/a")
         let outcome = world.join()
@@ -46,7 +46,7 @@ struct HostTests {
 
     @Test("app-root does not redirect a root path that another namespace serves")
     func appRoot() throws {
-        var world = try KubernetesFixture()
+        var world = try KubernetesFixture(", exclusive_hosts: false")
         try world.ingress("shop/a", path: "/a")
         try world.ingress("other/a", ["app-root": "/o"], path: "/o")
         #expect(world.join().targets.contains("302"))
@@ -71,7 +71,7 @@ struct HostTests {
 
     @Test("an unsupported host-wide restriction disables the host only if its owner set it")
     func closedHost() throws {
-        var world = try KubernetesFixture()
+        var world = try KubernetesFixture(", exclusive_hosts: false")
         try world.ingress("shop/a")
         try world.ingress("other/a", ["server-snippet": "deny all;"], path: "/o")
         #expect(world.join().targets == ["503", "web.80@a.shop"])
@@ -81,7 +81,7 @@ struct HostTests {
 
     @Test("a certificate is kept once, for the hosts of its own namespace")
     func certificates() throws {
-        var world = try KubernetesFixture(", default_certificate: shop/tls")
+        var world = try KubernetesFixture(", default_certificate: shop/tls, exclusive_hosts: false")
         for namespace in ["shop", "other"] {
             try world.secret("\(namespace)/tls", ["tls.crt": namespace, "tls.key": "k"])
         }
@@ -139,7 +139,7 @@ struct HostTests {
 
     @Test("auth-url resolves within the namespace, even if another namespace has a longer path")
     func ownHost() throws {
-        var world = try KubernetesFixture()
+        var world = try KubernetesFixture(", exclusive_hosts: false")
         try world.ingress("shop/a", ["auth-url": "https://$host/oauth2/auth"])
         try world.ingress("other/a", path: "/oauth2/auth")
         #expect(world.join().targets.last == "503")

@@ -124,7 +124,13 @@ struct KubernetesFixture {
     /// Sets the simulated time, and records the resulting expiries as pending changes.
     mutating func advanceTime(to now: Int) {
         time.seconds.withLock { $0 = now }
-        translator.addCertificateValidityChanges(at: now, to: &objects.pendingChanges)
+        translator.advanceTime(to: now, &objects.pendingChanges)
+    }
+
+    var hostReservations: [String: HostReservation] { translator.hostReservations }
+
+    mutating func adopt(_ reservations: [String: HostReservation]) {
+        translator.adopt(reservations, at: time.seconds.withLock { $0 }, &objects.pendingChanges)
     }
 
     mutating func join() -> Outcome {

@@ -90,6 +90,7 @@ struct NginxCompatibilityTests {
 
     @Test("Client certificates protect all Ingresses of a host once the Secret exists")
     mutating func clientCertificates() throws {
+        world = try KubernetesFixture(", exclusive_hosts: false")
         try world.ingress("shop/a", ["auth-tls-secret": "shop/ca"])
         try world.ingress("blog/b", path: "/blog")
         #expect(world.join().targets == ["503", "503"])
@@ -101,6 +102,7 @@ struct NginxCompatibilityTests {
 
     @Test("A certificate does not serve an unlisted host of another namespace")
     mutating func unlistedForeignHost() throws {
+        world = try KubernetesFixture(", exclusive_hosts: false")
         try world.ingress("shop/a")
         try world.secret("blog/tls", ["tls.crt": "*.test", "tls.key": "key"])
         let spec = #""ingressClassName": "nginx", "tls": [{"hosts": ["b.test"], "secretName": "tls"}]"#
@@ -132,6 +134,7 @@ struct NginxCompatibilityTests {
 
     @Test("Only the namespace that owns a host can pass it through")
     mutating func passthrough() throws {
+        world = try KubernetesFixture(", exclusive_hosts: false")
         try world.ingress("shop/a")
         try world.ingress("blog/b", ["ssl-passthrough": "true"])
         #expect(world.join().whole.listeners[1].tls?.passthroughPoolIndicesBySNI == [:])

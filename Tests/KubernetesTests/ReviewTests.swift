@@ -51,6 +51,36 @@ import Testing
         )
     }
 
+    private func ingress(in namespace: String, path: String, annotations: String = "") -> String {
+        let paths = "[{path: \(path), backend: {service: {name: w, port: {number: 80}}}}]"
+        let metadata = "{name: a, namespace: \(namespace), annotations: {\(annotations)}}"
+        let spec = "{ingressClassName: nginx, rules: [{host: a.test, http: {paths: \(paths)}}]}"
+        return "{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: \(metadata), spec: \(spec)}"
+    }
+
+    @Test func sharedHostsAreListedExceptForSolvers() {
+        let solver = ingress(in: "certs", path: "/.well-known/acme-challenge/t")
+        #expect(review(solver).sharedHosts == [:])
+        let shared = review(solver, ingress(in: "staging", path: "/login"))
+        #expect(shared.sharedHosts == ["a.test": ["default", "staging"]])
+        #expect(shared.ingresses.filter(\.hasErrors).map(\.name) == ["staging/a"])
+    }
+
+    @Test(arguments: [
+        ("configuration-snippet: 'proxy_cookie_flags ~ secure;'", true),
+        (#"proxy-cookie-path: '/ "/; Secure"'"#, true), ("configuration-snippet: 'gzip off;'", false),
+    ])
+    func aLostProtectionIsMarked(annotation: String, isLost: Bool) {
+        let object = ingress(in: "default", path: "/", annotations: IngressAnnotations.annotationPrefix + annotation)
+        let finding = review(object).ingresses[0]
+        #expect(finding.losesProtection == isLost && finding.diagnostics.map(\.isWarning) == [true])
+    }
+
+    @Test func aHeaderRemovalInTheConfigMapIsALostProtection() {
+        let review = review(configMap("a", "http-snippet: 'proxy_hide_header X-Secret;'"))
+        #expect(review.configMaps.map(\.losesProtection) == [true])
+    }
+
     @Test func anUnrelatedConfigMapIsNotTheControllers() {
         #expect(review(configMap("shop", "color: red")).configMaps == [])
     }

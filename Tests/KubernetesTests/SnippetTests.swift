@@ -69,6 +69,7 @@ import Testing
     }
 
     @Test mutating func onlyTheOwnerRedirectsAWholeHost() throws {
+        world = try KubernetesFixture(", exclusive_hosts: false")
         try world.ingress("shop/a", ["server-snippet": Self.httpsOnly], path: "/aa")
         try world.ingress("other/b", ["server-snippet": "rewrite ^ https://b.test/ redirect;"], path: "/b")
         let other = ["302", "web.80@b.other"]

@@ -130,10 +130,12 @@ def check_namespaces(plane, pods, chain):
     plane.ingress("other", "reads", "reads.other.test", evil, {"configuration-snippet": 'add_header X-Key "${file:/run/apus/cluster.key}";'})
     plane.ingress("other", "below", "paths.shop.test", [("/below", "evil")])
     get = pods[0].get
-    expect("a further path of a host is served, as by ingress-nginx", until(lambda: "evil" in get("paths.shop.test", "/below").echo["pod"]))
+    expect("a further path of a host is rejected", told(plane, "other", "below", "exclusive_hosts: false"), plane.events("other", "below"))
+    expect("  and stays with the host's namespace", "shop-web" in get("paths.shop.test", "/below").echo["pod"])
+    check_recreation(plane, pods)
     answer = get("paths.shop.test")
     expect("another namespace takes no route, and adds no redirect", "shop-web" in answer.echo["pod"], answer)
-    expect("  and is told", told(plane, "other", "route", "belongs to ingress shop/paths"), plane.events("other", "route"))
+    expect("  and is told", told(plane, "other", "route", "belongs to the namespace shop"), plane.events("other", "route"))
     expect("it is no canary of it", all("shop" in get("release.shop.test").echo["pod"] for _ in range(20)))
     expect("it reaches no Service of it", get("service.other.test").status == 503 and told(plane, "other", "service", "not in this namespace"))
     expect("  nor any by ExternalName", get("alias.other.test").status == 503 and told(plane, "other", "alias", "external_hosts"))
@@ -142,6 +144,17 @@ def check_namespaces(plane, pods, chain):
     expect("it uses no Secret of it", answer.status == 503 and get("key.other.test", secure=True).certificate != chain, answer)
     answer = get("reads.other.test")
     expect("an annotation reads no file", answer.status == 200 and not answer.fields["x-key"], answer)
+
+
+def check_recreation(plane, pods):
+    plane.ingress("shop", "recreated", "recreated.shop.test")
+    expect("a new host is served", until(lambda: all(pod.get("recreated.shop.test").status == 200 for pod in pods)))
+    plane.ingress("other", "waits", "recreated.shop.test", [("/", "evil")])
+    expect("a second namespace is rejected", until(lambda: all("ingress other/waits" in pod.command("pools") for pod in pods)))
+    plane.ask("DELETE", f"{INGRESSES.format('shop')}/recreated")
+    expect("  also while the owner has no Ingress", until(lambda: all(pod.get("recreated.shop.test").status == 404 for pod in pods)))
+    plane.ingress("shop", "recreated", "recreated.shop.test")
+    expect("  which then has its host again", until(lambda: all("shop-web" in pod.get("recreated.shop.test").echo["pod"] for pod in pods)))
 
 
 def check_pods(plane, pods):
@@ -190,13 +203,12 @@ def check_absence(plane, pods, chain):
         plane.compact()
         plane.stop_server()
         expect("a node says that the API server is away", until(lambda: "the API server does not respond" in pods[0].command("pools")))
-        pods[1].configuration.write_text(pods[1].configuration.read_text().replace("kubernetes:\n", "kubernetes:\n  exclusive_hosts: true\n"))
         pods[1].start()
         expect("a node that starts without it gets ready", until(pods[1].is_ready))
         answer = pods[1].get("tls.shop.test", secure=True)
         expect("  with routes, pods and certificates from the other one", answer.status == 200 and answer.certificate == chain, answer)
-        answer = pods[1].get("paths.shop.test", "/below")
-        expect("  and with exclusive_hosts it keeps a host to one namespace", "shop-web" in answer.echo["pod"], answer)
+        answer = pods[1].get("recreated.shop.test")
+        expect("  and knows the owner of a host whose Ingress was recreated", "shop-web" in answer.echo["pod"], answer)
         time.sleep(max(0, back - time.monotonic()))
         plane.start_server()
         for pod in pods:

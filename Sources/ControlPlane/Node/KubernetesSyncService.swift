@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 import Cluster
 import Discovery
 import Glibc
@@ -24,6 +25,7 @@ struct KubernetesSyncService: Service {
             applySourceState: { await reload.tryUpdate(ingresses: $0) },
             diagnostics: { reload.allDynamicSourceErrors }
         )
+        node.stateFileProblems = context.directory.problems
         if let cluster, context.configuration.canSendSecretsToMembers {
             node.queryMembers = { query, member in
                 var responses: [String: [UInt8]] = [:]
@@ -44,7 +46,7 @@ extension Node {
     private static let maxKubernetesResponseSize = 128 << 20
 
     /// Creates the Ingress controller, or returns nil if Kubernetes is not configured.
-    static func ingressController(for configuration: Configuration) -> IngressController? {
+    static func ingressController(for configuration: Configuration, instance: Int? = nil) -> IngressController? {
         let checks = IngressController.Validators(
             checkRegex: { self.regularExpressionError($0) },
             certificateHostnames: {
@@ -60,7 +62,19 @@ extension Node {
             nextValidityChange: { $0.nextValidityChange(from: Int(time(nil))) }
         )
         return configuration.kubernetes.map {
-            IngressController($0, apiClient: self.kubernetesClient(of: $0), validators: checks)
+            // The file is named after the class, since a pod's name need not outlive its volume.
+            let path: String = StateFile.path(
+                "ingress-hosts",
+                node: $0.ingressClassName,
+                suffix: (instance.map { "-\($0)" } ?? "") + ".json",
+                in: configuration.node.stateDirectory
+            )
+            return IngressController(
+                $0,
+                apiClient: self.kubernetesClient(of: $0),
+                validators: checks,
+                reservationFile: path
+            )
         }
     }
 

@@ -31,7 +31,7 @@ extension Node {
         {
             self.directory = directory
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
-            self.ingressController = Node.ingressController(for: configuration)
+            self.ingressController = Node.ingressController(for: configuration, instance: instance)
             self.rpc = MemberRPC(node: name, hasClusterKey: configuration.canSendSecretsToMembers)
         }
     }

@@ -1,72 +1,10 @@
 package import ApusConfiguration
+import Base
 import FoundationEssentials
 import Synchronization
 
 /// Watches Ingresses and Gateways, applies their configuration to the node, and writes their status.
 package final class IngressController: Sendable {
-    /// Callbacks through which the controller reads and updates the running Apus node.
-    package struct NodeCallbacks: Sendable {
-        /// Returns the node's active configuration as loaded from its configuration file.
-        package var fileConfiguration: @Sendable () -> Configuration
-        /// Passes Kubernetes endpoints to service discovery as named backend lists.
-        ///
-        /// Each list replaces the previous one of that name, and a nil value removes it.
-        package var supplyBackendLists: @Sendable ([String: [BackendListEntry]?]) -> Void
-        /// Applies routes, pools and certificates.
-        ///
-        /// Returns false if the call must be retried.
-        package var applySourceState: @Sendable (DynamicConfigSourceState) async -> Bool
-        /// Returns the errors in the active configuration fragments.
-        package var diagnostics: @Sendable () -> [DynamicConfigDiagnostic]
-        /// Sends a query to one Apus cluster member, or to all, and returns the responses by member name.
-        ///
-        /// Nil unless cluster traffic is encrypted, because responses may contain Kubernetes Secrets.
-        package var queryMembers: (@Sendable (_ query: [UInt8], _ member: String?) async -> [String: [UInt8]])?
-        /// This node's name in the Apus cluster.
-        package var memberName: String
-
-        package init(
-            memberName: String,
-            fileConfiguration: @escaping @Sendable () -> Configuration,
-            supplyBackendLists: @escaping @Sendable ([String: [BackendListEntry]?]) -> Void,
-            applySourceState: @escaping @Sendable (DynamicConfigSourceState) async -> Bool,
-            diagnostics: @escaping @Sendable () -> [DynamicConfigDiagnostic]
-        ) {
-            (
-                self.memberName, self.fileConfiguration, self.supplyBackendLists, self.applySourceState,
-                self.diagnostics
-            ) = (
-                memberName, fileConfiguration, supplyBackendLists, applySourceState, diagnostics
-            )
-        }
-    }
-
-    /// Regex and certificate validators, injected because this module does not depend on the modules that implement
-    /// them.
-    package struct Validators: Sendable {
-        /// Returns the error in a PCRE2 regex, if any.
-        var checkRegex: @Sendable (String) -> String?
-        /// Returns the names that a certificate covers, or nil if it is unusable.
-        var certificateHostnames: @Sendable (InMemoryCertificate) -> [String]?
-        var isCABundleUsable: @Sendable (_ pem: [UInt8]) -> Bool
-        /// Returns the time in Unix seconds at which the next CRL of a client certificate policy expires, if any.
-        var nextCRLExpiry: @Sendable (ClientCertificatePolicy) -> Int?
-        /// Returns the last Unix second before a certificate becomes valid or expires, if any.
-        var nextValidityChange: @Sendable (InMemoryCertificate) -> Int?
-
-        package init(
-            checkRegex: @escaping @Sendable (String) -> String?,
-            certificateHostnames: @escaping @Sendable (InMemoryCertificate) -> [String]?,
-            isCABundleUsable: @escaping @Sendable ([UInt8]) -> Bool,
-            nextCRLExpiry: @escaping @Sendable (ClientCertificatePolicy) -> Int?,
-            nextValidityChange: @escaping @Sendable (InMemoryCertificate) -> Int?
-        ) {
-            (self.checkRegex, self.certificateHostnames) = (checkRegex, certificateHostnames)
-            (self.isCABundleUsable, self.nextCRLExpiry) = (isCABundleUsable, nextCRLExpiry)
-            self.nextValidityChange = nextValidityChange
-        }
-    }
-
     private struct State {
         /// The Service ports in use, by the `namespace/name` of each Service that they depend on.
         var portsByService: [String: Set<ServicePort>] = [:]
@@ -101,8 +39,15 @@ package final class IngressController: Sendable {
     private let watches: [any ResourceWatch]
     private let watchedKinds: [String]
     private let state = Mutex(State())
+    private let reservations: HostReservationStore
 
-    package init(_ source: KubernetesSourceSettings, apiClient: KubernetesClient, validators: Validators) {
+    package init(
+        _ source: KubernetesSourceSettings,
+        apiClient: KubernetesClient,
+        validators: Validators,
+        reservationFile: String
+    ) {
+        reservations = HostReservationStore(path: reservationFile)
         (self.sourceSettings, self.apiClient, self.validators) = (source, apiClient, validators)
         watches = source.makeResourceWatches(updating: objectCache)
         watchedKinds = watches.map(\.kindCacheName)
@@ -126,7 +71,8 @@ package final class IngressController: Sendable {
         }
         var translator = KubernetesObjectTranslator(sourceSettings, checks: validators)
         let listeners = IngressRouteBuilder.Listener.ingressListeners(in: fileConfiguration)
-        var state = translator.translate(objectCache.objects, after: KubernetesObjectChanges(), for: listeners)
+        await reservations.load(isReadOnly: true)
+        var state = translator.translate(objectCache.objects, after: takeChanges(for: &translator), for: listeners)
             .fragmentsAndDiagnostics
         state.watchError = apiServerErrorMessage
         return state
@@ -138,6 +84,12 @@ package final class IngressController: Sendable {
             for watch in watches { group.addTask { await watch.run(using: self.apiClient) } }
             group.addTask { await self.runStatusReporter(node) }
             group.addTask { await self.runTranslationLoop(for: node) }
+            group.addTask { await self.followReservationsOfMembers(node) }
+            group.addTask {
+                repeat {
+                    await self.reservations.save(reportingTo: node.stateFileProblems)
+                } while await Self.sleepUnlessCancelled(for: .milliseconds(500))
+            }
             group.addTask { await self.copyObjectsFromMembers(node) }
             while await Self.sleepUnlessCancelled(for: Self.objectCachePollInterval) {
                 self.publishChangedBackends(to: node)
@@ -156,6 +108,9 @@ package final class IngressController: Sendable {
         var translator = KubernetesObjectTranslator(sourceSettings, checks: validators)
         var applied: (state: DynamicConfigSourceState, listeners: [IngressRouteBuilder.Listener], mayWrite: Bool)?
         var delay = Self.objectCachePollInterval
+        await reservations.load()
+        while !objectCache.hasSynced(watchedKinds), await Self.sleepUnlessCancelled(for: delay) {}
+        await queryReservations(node)
         while await Self.sleepUnlessCancelled(for: delay) {
             delay = Self.objectCachePollInterval
             guard objectCache.hasSynced(watchedKinds) else { continue }
@@ -163,13 +118,13 @@ package final class IngressController: Sendable {
                 IngressRouteBuilder.Listener.ingressListeners(in: node.fileConfiguration()), self.apiServerErrorMessage
             )
             let mayWrite = areGatewayKindsInSync
-            var changes = objectCache.update { $0.takeChanges() }
-            translator.addCertificateValidityChanges(at: Int(Date().timeIntervalSince1970), to: &changes)
+            let changes = takeChanges(for: &translator)
             let isSame =
                 applied?.listeners == listeners && applied?.state.watchError == problem && applied?.mayWrite == mayWrite
             guard !changes.isEmpty || !isSame else { continue }
             let began = ContinuousClock.now
             let outcome = translator.translate(objectCache.objects, after: changes, for: listeners)
+            reservations.publish(translator.hostReservations)
             var added = outcome.fragmentsAndDiagnostics
             added.watchError = problem
             // Give service discovery the endpoints before the new pools are applied. Old pools keep their backends
@@ -194,6 +149,15 @@ package final class IngressController: Sendable {
                 (applied, delay) = (nil, .seconds(1))
             }
         }
+    }
+
+    /// Returns the changes since the last call, including those that time and other members have caused.
+    private func takeChanges(for translator: inout KubernetesObjectTranslator) -> KubernetesObjectChanges {
+        var changes: KubernetesObjectChanges = objectCache.update { $0.takeChanges() }
+        let now: Int = Int(Date().timeIntervalSince1970)
+        if let received = reservations.takeReceived() { translator.adopt(received, at: now, &changes) }
+        translator.advanceTime(to: now, &changes)
+        return changes
     }
 
     private var apiServerErrorMessage: String? {
@@ -334,6 +298,8 @@ extension IngressController {
     ///
     /// It may be followed by a resource kind and, for pagination, the last object key received.
     private static let clusterMemberQueryPrefix = "kubernetes 1"
+    /// The word that replaces the resource kind in a query for host reservations.
+    private static let reservationsQuery: String = "host-reservations"
 
     /// Responds to another Apus cluster member's query for cached Kubernetes objects.
     ///
@@ -348,6 +314,9 @@ extension IngressController {
         guard let kind = words.first else {
             return [(objectCache.hasLiveWatches(watchedKinds) ? MemberSyncState.live : .stale).rawValue]
         }
+        if kind == Self.reservationsQuery {
+            return reservations.response(isInSync: objectCache.hasLiveWatches(watchedKinds))
+        }
         return watches.first { $0.kindCacheName == kind }?.encodeClusterSyncPage(afterKey: words.dropFirst().joined())
     }
 
@@ -355,6 +324,24 @@ extension IngressController {
         await node.queryMembers?(Array(Self.clusterMemberQueryPrefix.utf8), nil).compactMapValues {
             $0.first.flatMap(MemberSyncState.init)
         } ?? [:]
+    }
+
+    /// Asks the members for their host reservations, and returns whether any responded.
+    @discardableResult
+    private func queryReservations(_ node: NodeCallbacks) async -> Bool {
+        guard sourceSettings.hostExclusivity != .shared, let queryMembers = node.queryMembers else { return false }
+        let query: [UInt8] = Array("\(Self.clusterMemberQueryPrefix) \(Self.reservationsQuery)".utf8)
+        return reservations.receive(await queryMembers(query, nil), ownName: node.memberName)
+    }
+
+    private func followReservationsOfMembers(_ node: NodeCallbacks) async {
+        // A new node may join the cluster only after its first translation, and is ready from then on.
+        for _ in 0..<50 {
+            guard await Self.sleepUnlessCancelled(for: .milliseconds(200)), await !queryReservations(node) else {
+                break
+            }
+        }
+        while await Self.sleepUnlessCancelled(for: .seconds(10)) { await queryReservations(node) }
     }
 
     /// Copies Kubernetes objects from another cluster member if this node cannot reach the API server.

@@ -36,7 +36,10 @@ struct ImportCommand: ParsableCommand {
 
     func run() throws {
         if files.first == "ingress", product == nil {
-            return try IngressCompatibilityCheck.run(manifestPaths: Array(files.dropFirst()))
+            return try IngressCompatibilityCheck.run(
+                manifestPaths: Array(files.dropFirst()),
+                acceptsLosses: acceptsLosses
+            )
         }
         // Relative paths in the files are resolved against the first file's directory.
         let paths = files.map { $0 == "-" ? "/dev/stdin" : $0 }

@@ -29,8 +29,8 @@ enum IngressCompatibilityCheck {
         return (followsLinks ? stat(path, &status) : lstat(path, &status)) == 0 ? status.st_mode & S_IFMT : nil
     }
 
-    /// Prints the findings, and exits with 1 if an Ingress would not be fully served.
-    static func run(manifestPaths paths: [String]) throws {
+    /// Prints the findings, and exits with 1 if an Ingress would not be fully served or would lose a protection.
+    static func run(manifestPaths paths: [String], acceptsLosses: Bool) throws {
         guard !paths.isEmpty else { throw ValidationError("specify manifests or directories; - is standard input") }
         var checker = IngressCompatibilityChecker()
         var errors: [String] = []
@@ -46,6 +46,10 @@ enum IngressCompatibilityCheck {
         let findings: [IngressCompatibilityChecker.Finding] = review.ingresses
         for finding in review.configMaps { printFinding(finding, as: "configmap \(finding.name)") }
         for finding in findings { printFinding(finding, as: finding.name) }
+        for (host, namespaces) in review.sharedHosts.sorted(by: { $0.key < $1.key }) {
+            let name: String = host.isEmpty ? "(rules without a host)" : host
+            Console.print(TextSanitizer.sanitize("shared host: \(name): \(namespaces.joined(separator: ", "))"))
+        }
         for note in differencesFromIngressNginx where !findings.isEmpty { Console.print("note: \(note)") }
         if review.configMaps.isEmpty {
             Console.print(
@@ -64,15 +68,18 @@ enum IngressCompatibilityCheck {
         )
         Console.printErrors(errors)
         if !errors.isEmpty { throw ExitStatus.badConfiguration }
+        if !acceptsLosses, (findings + review.configMaps).contains(where: \.losesProtection) {
+            Console.printErrors(["error: a protection is lost; replace it, or pass --accept-losses to run without it"])
+            throw ExitStatus.failed
+        }
         if refused > 0 || review.configMaps.contains(where: \.hasErrors) { throw ExitStatus.failed }
     }
 
     private static func printFinding(_ finding: IngressCompatibilityChecker.Finding, as name: String) {
         Console.print(TextSanitizer.sanitize("\(name): \(finding.diagnostics.isEmpty ? "compatible" : "differs")"))
         for failure in finding.diagnostics {
-            Console.print(
-                TextSanitizer.sanitize("  \(failure.isWarning ? "warning" : "error"): \(failure.userMessage)")
-            )
+            let label: String = failure.losesProtection ? "protection lost" : failure.isWarning ? "warning" : "error"
+            Console.print(TextSanitizer.sanitize("  \(label): \(failure.userMessage)"))
         }
     }
 

@@ -2,6 +2,16 @@ import Base
 
 /// The `kubernetes` section: an API server whose Ingresses add pools, routes and certificates.
 package struct KubernetesSourceSettings: Sendable, Equatable {
+    /// The values of `exclusive_hosts`, which reserves each host for one namespace.
+    package enum HostExclusivity: Sendable {
+        /// `false`: any namespace may add paths to a host, as in ingress-nginx.
+        case shared
+        /// The default: other namespaces may add only ACME solver paths.
+        case exceptSolvers
+        /// `true`: other namespaces may add nothing, and a wildcard also reserves the hosts that it covers.
+        case strict
+    }
+
     /// Where Kubernetes mounts the token, CA certificate and namespace of a pod's service account.
     package static let serviceAccountDirectory = "/var/run/secrets/kubernetes.io/serviceaccount"
 
@@ -24,9 +34,7 @@ package struct KubernetesSourceSettings: Sendable, Equatable {
     package var servesIngressesWithoutClass = false
     /// A label selector for the namespaces to serve; nil, the default, for all.
     package var namespaceSelector: String?
-    /// Whether only the namespace with the oldest Ingress for a host may use that host; default false, as in
-    /// ingress-nginx.
-    package var restrictsHostToOneNamespace = false
+    package var hostExclusivity: HostExclusivity = .exceptSolvers
     /// The external hosts that Ingresses may use in ExternalName Services and in auth or mirror URLs; none by default.
     package var allowedExternalHosts: [Route.Host] = []
     /// `NAMESPACE/NAME` of a ConfigMap with global settings in ingress-nginx's format.
@@ -80,7 +88,9 @@ extension KubernetesSourceSettings {
         source.namespaceSelector = section.readOptional("namespace_selector") {
             $0.text(expecting: "a label selector such as team=shop")
         }
-        source.restrictsHostToOneNamespace = section.read("exclusive_hosts", default: false) { $0.boolean() }
+        if let isExclusive = section.field("exclusive_hosts")?.boolean() {
+            source.hostExclusivity = isExclusive ? .strict : .shared
+        }
         source.allowedExternalHosts =
             section.field("external_hosts")?.list(of: "hosts", limit: maxListEntries).compactMap(Route.Host.read) ?? []
         source.configMap = section.readOptional("config_map", readNamespacedName)

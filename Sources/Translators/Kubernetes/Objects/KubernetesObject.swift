@@ -106,6 +106,8 @@ struct KubernetesObjectChanges: Equatable, Sendable {
     /// Whether every Ingress and Gateway API object must be translated again.
     var requiresFullTranslation = false
     var affectsGateways = false
+    /// Whether a host reservation has ended or was adopted.
+    var affectsHostOwners: Bool = false
     /// The `namespace/name` of each added, updated or deleted Ingress.
     var changedIngressKeys: Set<String> = []
     var changedServiceKeys: Set<String> = []

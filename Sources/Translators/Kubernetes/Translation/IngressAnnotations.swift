@@ -88,7 +88,17 @@ final class IngressAnnotations {
 
     /// Reports a difference from ingress-nginx that a site may rely on, and that is therefore no problem of the node.
     func advise(_ annotation: String, _ message: String) {
-        recordDiagnostic(annotation, message, isWarning: true, isAdvisory: true)
+        recordDiagnostic(annotation, message, isWarning: true) { $0.isAdvisory = true }
+    }
+
+    /// Reports a setting that is ignored, which fails `apus import ingress` if `losesProtection` is set.
+    func warn(_ annotation: String, _ message: String, losesProtection: Bool) {
+        recordDiagnostic(annotation, message, isWarning: true) { $0.losesProtection = losesProtection }
+    }
+
+    /// Reports a host that another namespace owns.
+    func reportForeignHost(_ message: String, isUpgradeStep: Bool) {
+        recordDiagnostic("spec.rules", message, isWarning: false) { $0.isUpgradeStep = isUpgradeStep }
     }
 
     /// Reports an access rule that cannot be applied, and disables the routes.
@@ -106,7 +116,7 @@ final class IngressAnnotations {
         _ annotationOrField: String,
         _ message: String,
         isWarning: Bool,
-        isAdvisory: Bool = false
+        adjust: (inout DynamicConfigDiagnostic) -> Void = { _ in }
     ) {
         var diagnostic = DynamicConfigDiagnostic(
             origin: ingressDisplayName,
@@ -114,7 +124,7 @@ final class IngressAnnotations {
             message: TextSanitizer.sanitize(message, maxBytes: 768),
             isWarning: isWarning
         )
-        diagnostic.isAdvisory = isAdvisory
+        adjust(&diagnostic)
         if diagnostics.count < 64, !diagnostics.contains(diagnostic) { diagnostics.append(diagnostic) }
     }
 

@@ -13,6 +13,7 @@ package struct IngressCompatibilityChecker {
         package var diagnostics: [DynamicConfigDiagnostic]
 
         package var hasErrors: Bool { diagnostics.contains { !$0.isWarning } }
+        package var losesProtection: Bool { diagnostics.contains(where: \.losesProtection) }
     }
 
     /// The findings, each sorted by name.
@@ -20,6 +21,8 @@ package struct IngressCompatibilityChecker {
         package var ingresses: [Finding]
         /// The ConfigMaps that configure ingress-nginx.
         package var configMaps: [Finding]
+        /// The sorted namespaces of each host that several use; the empty host stands for rules without one.
+        package var sharedHosts: [String: [String]]
     }
 
     private var objects = KubernetesObjects()
@@ -133,8 +136,19 @@ package struct IngressCompatibilityChecker {
             ingresses: Set(objects.ingresses.keys).union(warnings.keys).sorted().map {
                 Finding(name: $0, diagnostics: byOrigin["ingress \($0)"] ?? [])
             },
-            configMaps: configMapKeys.map { Finding(name: $0, diagnostics: byOrigin["configmap \($0)"] ?? []) }
+            configMaps: configMapKeys.map { Finding(name: $0, diagnostics: byOrigin["configmap \($0)"] ?? []) },
+            sharedHosts: Self.sharedHosts(of: served.ingresses.values.map(ManagedIngress.init))
         )
+    }
+
+    private static func sharedHosts(of ingresses: [ManagedIngress]) -> [String: [String]] {
+        var namespaces: [String: Set<String>] = [:]
+        for ingress in ingresses where !ingress.isCanary {
+            for host in ingress.allHosts where !ingress.onlySolvesChallenges(on: host) {
+                namespaces[host, default: []].insert(ingress.namespace)
+            }
+        }
+        return namespaces.compactMapValues { $0.count > 1 ? $0.sorted() : nil }
     }
 
     /// Translates and merges the objects with the code that a node runs.

@@ -108,6 +108,12 @@ struct IngressDefaults: Equatable, Sendable {
         }
     }
 
+    /// Whether a key is a snippet that removes a response header or adds cookie flags, which has no effect here.
+    private static func losesProtection(_ key: String, _ data: [String: String]) -> Bool {
+        guard key.hasSuffix("-snippet"), let snippet = Self.snippet(key, data[key] ?? "") else { return false }
+        return snippet.losesProtection || snippet.responseHeaders["remove"] != nil
+    }
+
     /// The listener settings from a ConfigMap, with its errors and warnings.
     static func configurationFragment(from configMap: ConfigMap, listenerNames: [String]) -> (
         part: ConfigurationFragment, diagnostics: [DynamicConfigDiagnostic]
@@ -125,11 +131,13 @@ struct IngressDefaults: Equatable, Sendable {
             {
                 let lost: [String] =
                     snippet.unsupportedDirectives + (snippet.responseHeaders.isEmpty ? [] : ["response headers"])
-                if !lost.isEmpty { reader.warn(key, "ignores \(lost.joined(separator: ", "))") }
+                guard !lost.isEmpty else { continue }
+                reader.warn(key, "ignores \(lost.joined(separator: ", "))", losesProtection: losesProtection(key, data))
             } else {
                 reader.warn(
                     key,
-                    "has no effect" + (apusSettingsByConfigMapKey[key].map { "; set \($0) in apus.yaml" } ?? "")
+                    "has no effect" + (apusSettingsByConfigMapKey[key].map { "; set \($0) in apus.yaml" } ?? ""),
+                    losesProtection: losesProtection(key, data)
                 )
             }
         }

@@ -22,14 +22,32 @@ struct IngressHostIndex: Sendable {
     private var ingressesByAuthURL: [String: [String: Set<String>]] = [:]
     /// The hosts that changed since the last ``recomputeChangedHosts()``.
     private var changedHosts: Set<String> = []
+    private(set) var owners: HostOwnerTable
 
     init(source: KubernetesSourceSettings, defaults: IngressDefaults) {
-        (self.sourceSettings, self.defaults) = (source, defaults)
+        (self.sourceSettings, self.defaults, owners) = (source, defaults, HostOwnerTable())
     }
+
+    /// An index without Ingresses that remembers the owners of this one's hosts.
+    func emptied(defaults: IngressDefaults) -> Self {
+        var index: Self = Self(source: sourceSettings, defaults: defaults)
+        (index.owners, index.changedHosts) = (owners, changedHosts)
+        return index
+    }
+
+    private var hostsAreExclusive: Bool { sourceSettings.hostExclusivity != .shared }
 
     static func wildcardHost(covering host: String) -> String { "*" + host.drop { $0 != "." } }
 
     // MARK: Changes
+
+    /// Sets the time in Unix seconds and adopts reservations, if any; returns whether a host's owner may change.
+    mutating func updateOwners(at now: Int, adopting reservations: [String: HostReservation]?) -> Bool {
+        guard hostsAreExclusive else { return false }
+        if let reservations { changedHosts.formUnion(owners.adopt(reservations)) }
+        changedHosts.formUnion(owners.advance(to: now))
+        return !changedHosts.isEmpty
+    }
 
     mutating func add(_ ingress: ManagedIngress) {
         for hostPath in Self.hostPaths(of: ingress) {
@@ -113,7 +131,7 @@ struct IngressHostIndex: Sendable {
             recomputeHost(named: wildcard, affectedIngresses: &affected)
             if hostsByName[wildcard]?.combinedSettings.winningClaim != first { wildcards.insert(wildcard) }
         }
-        if sourceSettings.restrictsHostToOneNamespace, !wildcards.isEmpty {
+        if sourceSettings.hostExclusivity == .strict, !wildcards.isEmpty {
             others.formUnion(hostsByName.keys.filter { wildcards.contains(Self.wildcardHost(covering: $0)) })
         }
         for host in others { recomputeHost(named: host, affectedIngresses: &affected) }
@@ -122,21 +140,16 @@ struct IngressHostIndex: Sendable {
     }
 
     private mutating func recomputeHost(named name: String, affectedIngresses: inout Set<String>) {
-        guard var host = hostsByName.removeValue(forKey: name) else { return }
+        var host: IngressesSharingHostname = hostsByName.removeValue(forKey: name) ?? IngressesSharingHostname()
         let before = host.combinedSettings
-        let wildcard =
-            name.isEmpty ? nil : hostsByName[Self.wildcardHost(covering: name)]?.combinedSettings.winningClaim
-        host.recomputeCombinedSettings(
-            restrictsToOneNamespace: sourceSettings.restrictsHostToOneNamespace,
-            wildcardClaim: wildcard
-        )
+        host.recomputeCombinedSettings(exclusiveOwner: assignExclusiveOwner(of: name, among: host.claims))
         if !host.claims.isEmpty { hostsByName[name] = host }
         let after = host.combinedSettings
         guard before != after else { return }
-        let hasOtherOwner = before.ownerNamespace != after.ownerNamespace
+        let hasOtherOwner = before.ownerNamespace != after.ownerNamespace || before.isVacant != after.isVacant
         if hasOtherOwner { for keys in (ingressesByAuthURL[name] ?? [:]).values { affectedIngresses.formUnion(keys) } }
         for use in host.claims {
-            if hasOtherOwner, sourceSettings.restrictsHostToOneNamespace {
+            if hasOtherOwner, hostsAreExclusive {
                 affectedIngresses.formUnion([use.served.namespacedName] + ingressKeys(dependingOnPathsOf: use.served))
             } else if before.hostInfo(for: use.served, hasTLS: use.hasTLS)
                 != after.hostInfo(for: use.served, hasTLS: use.hasTLS)
@@ -144,6 +157,23 @@ struct IngressHostIndex: Sendable {
                 affectedIngresses.insert(use.served.namespacedName)
             }
         }
+    }
+
+    /// Returns the only namespace that may use a host; a solver has the host only while nobody else does.
+    private mutating func assignExclusiveOwner(of host: String, among claims: [IngressesSharingHostname.HostnameClaim])
+        -> ExclusiveHostOwner?
+    {
+        guard hostsAreExclusive else { return nil }
+        var claimants: [ManagedIngress] = claims.compactMap { $0.isSolver ? nil : $0.served }
+        if sourceSettings.hostExclusivity == .strict, !host.isEmpty, !claims.isEmpty,
+            let wildcard = hostsByName[Self.wildcardHost(covering: host)]?.combinedSettings.winningClaim
+        {
+            claimants.append(wildcard.served)
+        }
+        guard let owner = owners.assign(host, among: claimants) else {
+            return claims.first.map { ExclusiveHostOwner(namespace: $0.served.namespace, hasIngress: true) }
+        }
+        return ExclusiveHostOwner(namespace: owner, hasIngress: claimants.contains { $0.namespace == owner })
     }
 
     private static func hostClaims(of ingress: ManagedIngress) -> [(
@@ -173,10 +203,11 @@ struct IngressHostIndex: Sendable {
     // MARK: Queries, valid after `recomputeChangedHosts()`
 
     /// The other namespace that owns the host exclusively, or nil if this namespace may use it.
-    private func conflictingOwnerNamespace(of host: String, excluding namespace: String) -> String? {
-        let owner =
-            sourceSettings.restrictsHostToOneNamespace ? hostsByName[host]?.combinedSettings.ownerNamespace : nil
-        return owner == namespace ? nil : owner
+    private func foreignOwner(of host: String, excluding namespace: String) -> ExclusiveHostOwner? {
+        guard hostsAreExclusive, let settings = hostsByName[host]?.combinedSettings,
+            let owner = settings.ownerNamespace, owner != namespace
+        else { return nil }
+        return ExclusiveHostOwner(namespace: owner, hasIngress: !settings.isVacant)
     }
 
     /// Collects the inputs for translating an Ingress, except for the Services and Secrets that it references.
@@ -197,19 +228,20 @@ struct IngressHostIndex: Sendable {
             )
         }
         for host in ingress.hosts {
-            context.ownerNamespacesByDeniedHost[host] = conflictingOwnerNamespace(
-                of: host,
-                excluding: ingress.namespace
-            )
-            if context.ownerNamespacesByDeniedHost[host] == nil { addHostInfo(host) }
+            context.ownersByDeniedHost[host] = foreignOwner(of: host, excluding: ingress.namespace)
+            if context.ownersByDeniedHost[host] == nil { addHostInfo(host) }
         }
-        for alias in ingress.aliasAndRedirectHosts
-        where hostsByName[alias]?.combinedSettings.winningClaim?.served.namespacedName == ingress.namespacedName {
-            addHostInfo(alias)
+        for alias in ingress.aliasAndRedirectHosts {
+            if hostsByName[alias]?.combinedSettings.winningClaim?.served.namespacedName == ingress.namespacedName {
+                addHostInfo(alias)
+            } else if let owner = foreignOwner(of: alias, excluding: ingress.namespace), !owner.hasIngress {
+                // An alias yields silently to another Ingress, but not to a mere reservation.
+                context.ownersByDeniedHost[alias] = owner
+            }
         }
         var seen: Set<String> = []
         context.canaryIngresses = Self.hostPaths(of: ingress).filter {
-            context.ownerNamespacesByDeniedHost[$0.host] == nil
+            context.ownersByDeniedHost[$0.host] == nil
         }
         .flatMap { canaryIngressesByPath[$0] ?? [] }
         .filter { $0.namespace == ingress.namespace && seen.insert($0.namespacedName).inserted }
@@ -226,7 +258,7 @@ struct IngressHostIndex: Sendable {
         served: ManagedIngress, path: ManagedIngress.Path
     )? {
         guard let all = primaryIngressesByPath[hostPath],
-            conflictingOwnerNamespace(of: hostPath.host, excluding: namespace) == nil
+            foreignOwner(of: hostPath.host, excluding: namespace) == nil
         else {
             return nil
         }

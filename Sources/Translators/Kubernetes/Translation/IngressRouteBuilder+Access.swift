@@ -275,7 +275,8 @@ extension IngressRouteBuilder {
             } else {
                 annotations.warn(
                     "global-rate-limit",
-                    "has no effect: limit-rps and limit-rpm already apply cluster-wide"
+                    "has no effect: limit-rps and limit-rpm already apply cluster-wide",
+                    losesProtection: true
                 )
             }
         }

@@ -112,7 +112,11 @@ extension IngressRouteBuilder {
         to route: inout Settings
     ) {
         guard fromAndTo.count == 2, !fromAndTo[0].hasPrefix("~"), !fromAndTo.joined().contains("$") else {
-            return annotations.warn(annotationName, "is ignored; expected two strings without regexes or variables")
+            return annotations.warn(
+                annotationName,
+                "is ignored; expected two strings without regexes or variables",
+                losesProtection: CookieFlags.areAdded(by: ([annotationName] + fromAndTo).joined(separator: " "))
+            )
         }
         route[["rewrite_back", settingKey, fromAndTo[0]]] = .text(fromAndTo[1])
     }
@@ -194,7 +198,8 @@ extension IngressRouteBuilder {
             if !snippet.unsupportedDirectives.isEmpty, !snippet.restrictsAccess {
                 annotations.warn(
                     name,
-                    "ignores unsupported directives: \(snippet.unsupportedDirectives.joined(separator: ", "))"
+                    "ignores unsupported directives: \(snippet.unsupportedDirectives.joined(separator: ", "))",
+                    losesProtection: snippet.losesProtection
                 )
             }
         }

@@ -112,10 +112,7 @@ final class IngressRouteBuilder {
     typealias PlainAndTLSRoutes = (plain: Settings?, secure: Settings?)
 
     private func routes(for listeners: [Listener]) -> [PlainAndTLSRoutes] {
-        for (host, owner) in translationInputs.ownerNamespacesByDeniedHost.sorted(by: { $0.key < $1.key }) {
-            let what = host.isEmpty ? "the rules without a host belong" : "\(host) belongs"
-            annotations.reportError("spec.rules", "\(what) to the namespace \(owner), whose Ingress claimed it first")
-        }
+        reportForeignHosts()
         let rules = SharedRouteSettings(
             access: readAccessRules(),
             proxySettings: proxySettings(),
@@ -137,7 +134,7 @@ final class IngressRouteBuilder {
             }
             routes += self.routes(forHost: host, hostSettings: hostInfo, sharedSettings: rules)
         }
-        return routes
+        return routes + solverRoutes(access: rules.access)
     }
 
     /// Returns the hostnames to build routes for.
@@ -311,7 +308,7 @@ final class IngressRouteBuilder {
 
     // MARK: Conditions
 
-    private static func matchConditions(forHost host: String) -> Settings {
+    static func matchConditions(forHost host: String) -> Settings {
         var match = Settings()
         if !host.isEmpty { match["host"] = .text(host) }
         // A wildcard in an Ingress hostname matches exactly one DNS label.

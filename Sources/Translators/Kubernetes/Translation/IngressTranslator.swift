@@ -55,7 +55,7 @@ struct IngressTranslator: Sendable {
         self.listeners = listeners
         if changes.requiresFullTranslation {
             let defaults = IngressDefaults(sourceSettings.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
-            hostIndex = IngressHostIndex(source: sourceSettings, defaults: defaults)
+            hostIndex = hostIndex.emptied(defaults: defaults)
             for translated in translatedIngresses.values { hostIndex.add(translated.served) }
         }
         let authServiceChanged =
@@ -105,6 +105,13 @@ struct IngressTranslator: Sendable {
             )
             translatedIngresses[key] = translated
         }
+    }
+
+    var hostReservations: [String: HostReservation] { hostIndex.owners.reservations }
+
+    /// Sets the time in Unix seconds and adopts reservations, if any; returns whether to translate again.
+    mutating func updateHostOwners(at now: Int, adopting reservations: [String: HostReservation]?) -> Bool {
+        hostIndex.updateOwners(at: now, adopting: reservations)
     }
 
     /// Marks each Ingress, and the default certificate, as changed if a certificate or CRL has expired or become valid.

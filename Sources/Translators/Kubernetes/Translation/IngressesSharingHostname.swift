@@ -10,9 +10,12 @@ struct IngressesSharingHostname: Sendable {
         let isAlias: Bool
         let hasTLS: Bool
         let hostHasCatchAllPath: Bool
+        /// Whether the Ingress serves only ACME challenges on the host.
+        let isSolver: Bool
 
         init(_ host: String, by served: ManagedIngress, isAlias: Bool) {
             (self.served, self.isAlias, hasTLS) = (served, isAlias, served.tlsEntry(for: host) != nil)
+            isSolver = !isAlias && served.onlySolvesChallenges(on: host)
             hostHasCatchAllPath = served.paths.contains {
                 $0.host == (isAlias ? served.hosts[0] : host) && $0.isCatchAll
             }
@@ -29,10 +32,9 @@ struct IngressesSharingHostname: Sendable {
         /// The highest-precedence Ingress that is allowed to use the host, if any.
         var winningClaim: HostnameClaim?
         /// The namespace whose Ingresses control the settings of the whole hostname, such as TLS.
-        ///
-        /// It is the first namespace to use the hostname, unless another exclusively owns a wildcard hostname that
-        /// covers it.
         var ownerNamespace: String?
+        /// Whether the owner has no Ingress for the hostname, and only holds a reservation.
+        var isVacant: Bool = false
         /// The oldest Ingress with a `tls` entry for the hostname, within the namespace that owns the hostname.
         var tlsIngress: ManagedIngress?
         /// The oldest Ingress in the namespace that owns the hostname whose host-wide access restriction Apus cannot
@@ -92,19 +94,18 @@ struct IngressesSharingHostname: Sendable {
 
     /// Recomputes the combined settings of the Ingresses on this hostname.
     ///
-    /// `restrictsToOneNamespace` restricts the hostname to one namespace. `wildcardClaim` identifies the highest-precedence Ingress on
-    /// the wildcard hostname that covers this one.
-    mutating func recomputeCombinedSettings(restrictsToOneNamespace: Bool, wildcardClaim: HostnameClaim?) {
+    /// `exclusiveOwner` restricts the hostname to one namespace. Without it, the first claim's namespace owns the hostname
+    /// and others may add paths.
+    mutating func recomputeCombinedSettings(exclusiveOwner: ExclusiveHostOwner?) {
         var summary = CombinedSettings()
-        if restrictsToOneNamespace, let wildcardClaim, let first = claims.first, wildcardClaim < first {
-            summary.ownerNamespace = wildcardClaim.served.namespace
-        }
+        (summary.ownerNamespace, summary.isVacant) = (exclusiveOwner?.namespace, exclusiveOwner?.hasIngress == false)
         for claim in claims {
             guard !claim.isAlias || summary.winningClaim == nil else { break }
             let served = claim.served
             summary.ownerNamespace = summary.ownerNamespace ?? served.namespace
             if summary.ownerNamespace == served.namespace {
-                summary.winningClaim = summary.winningClaim ?? claim
+                // A solver leaves the rest of the host to an alias or a wildcard.
+                if exclusiveOwner == nil || !claim.isSolver { summary.winningClaim = summary.winningClaim ?? claim }
                 if claim.hasTLS { summary.tlsIngress = summary.tlsIngress ?? served }
                 if served.hasUnsupportedHostAccessRule {
                     summary.ingressDisablingHost = summary.ingressDisablingHost ?? served
@@ -114,7 +115,7 @@ struct IngressesSharingHostname: Sendable {
                 if served.hasClientCAs { summary.hasClientCAs = true }
                 if served.passesTLSThrough { summary.passthroughIngress = summary.passthroughIngress ?? served }
                 if served.hasDefaultBackend { summary.defaultBackendIngress = summary.defaultBackendIngress ?? served }
-            } else if restrictsToOneNamespace {
+            } else if exclusiveOwner != nil {
                 continue
             }
             if served.enablesRegexPaths { summary.namespacesUsingRegexPaths.insert(served.namespace) }
@@ -124,6 +125,13 @@ struct IngressesSharingHostname: Sendable {
         }
         self.combinedSettings = summary
     }
+}
+
+/// The only namespace that may use a host.
+struct ExclusiveHostOwner: Sendable {
+    var namespace: String
+    /// Whether the namespace has an Ingress for the host, rather than only a reservation.
+    var hasIngress: Bool
 }
 
 /// The settings that one Ingress inherits from sharing a hostname with other Ingresses.

@@ -8,7 +8,7 @@ struct KubernetesObjectTranslator: Sendable {
     private var translation = TranslatedKubernetesConfig()
     /// The listeners used for the previous translation, or nil before the first one.
     private var previousListeners: [IngressRouteBuilder.Listener]?
-    /// The Unix second of the last check for expired certificates and CRLs.
+    /// The Unix second of the last check for expired certificates, CRLs and host reservations.
     private var lastValidityCheckTime: Int?
 
     init(_ source: KubernetesSourceSettings, checks: IngressController.Validators) {
@@ -49,12 +49,24 @@ struct KubernetesObjectTranslator: Sendable {
         return translation
     }
 
-    /// Marks objects as changed if one of their certificates or CRLs has expired or become valid since translation.
+    var hostReservations: [String: HostReservation] { ingressTranslator.hostReservations }
+
+    /// Adopts the host reservations of another node or an earlier process.
+    mutating func adopt(
+        _ reservations: [String: HostReservation],
+        at now: Int,
+        _ changes: inout KubernetesObjectChanges
+    ) {
+        if ingressTranslator.updateHostOwners(at: now, adopting: reservations) { changes.affectsHostOwners = true }
+    }
+
+    /// Marks objects as changed if a certificate, CRL or host reservation has expired or become valid since translation.
     ///
     /// `now` is in Unix seconds. Further calls within the same second do nothing.
-    mutating func addCertificateValidityChanges(at now: Int, to changes: inout KubernetesObjectChanges) {
+    mutating func advanceTime(to now: Int, _ changes: inout KubernetesObjectChanges) {
         guard now != lastValidityCheckTime else { return }
         lastValidityCheckTime = now
+        if ingressTranslator.updateHostOwners(at: now, adopting: nil) { changes.affectsHostOwners = true }
         ingressTranslator.addCertificateValidityChanges(at: now, to: &changes)
         gatewayTranslator?.addCertificateValidityChanges(at: now, to: &changes)
     }

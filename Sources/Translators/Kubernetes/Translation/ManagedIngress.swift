@@ -152,7 +152,7 @@ struct IngressTranslationInputs {
     /// The host-wide settings of each hostname and alias that the Ingress is allowed to use.
     var sharedSettingsByHost: [String: IngressSharedHostnameSettings] = [:]
     /// Maps each hostname that this Ingress is not allowed to use to the namespace that owns it.
-    var ownerNamespacesByDeniedHost: [String: String] = [:]
+    var ownersByDeniedHost: [String: ExclusiveHostOwner] = [:]
     /// The canary Ingresses in the same namespace that share a path with this Ingress, oldest first.
     var canaryIngresses: [ManagedIngress] = []
     /// For a canary Ingress, whether a primary Ingress in its namespace has one of the same paths.
