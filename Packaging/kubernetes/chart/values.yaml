@@ -62,7 +62,7 @@ storage:
 # Keys of ingress-nginx's ConfigMap, such as proxy-body-size.
 nginx: {}
 
-# Keys of apus.yaml, which replace those that the chart writes, such as kubernetes: {exclusive_hosts: true}.
+# Keys of apus.yaml, which replace those that the chart writes, such as kubernetes: {exclusive_hosts: false}.
 config: {}
 
 resources:
