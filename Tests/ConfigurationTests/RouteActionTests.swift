@@ -101,7 +101,7 @@ import Testing
     func aConditionOnTheBodyIsRead(_ text: String, _ bodySelector: Route.Body.Selector, _ test: Route.Body.Test) throws
     {
         let route = try route("- {match: {body: \(text)}, pool: api}")
-        #expect(route.match.body == Route.Body(selector: bodySelector, test: test, maxBodyBytes: 65_536))
+        #expect(route.match.body == Route.Body(selector: bodySelector, test: test, maxBodyBytes: nil))
     }
 }
 

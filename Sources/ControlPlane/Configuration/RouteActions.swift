@@ -189,14 +189,14 @@ extension Route {
         case bytes(Int)
     }
 
-    /// `match.body`: a condition on the request body, which is buffered in full.
+    /// `match.body`: a condition on the request body.
     package struct Body: Sendable, Equatable {
         package var selector: Selector
         package var test: Test
         /// The maximum body size in bytes; a larger body does not match.
         ///
-        /// Default 64 KiB, since it is buffered until the route is chosen.
-        package var maxBodyBytes: Int
+        /// Nil, the default, matches a body of any size.
+        package var maxBodyBytes: Int?
 
         package enum Selector: Sendable, Equatable {
             /// Selects a value in a JSON body by the unescaped tokens of a JSON pointer (RFC 6901); empty selects the whole document.

@@ -163,7 +163,7 @@ package final class Node: Sendable {
     /// - Parameter handlesSignals: Whether signals stop the node. If false, the enclosing service group does.
     /// - Throws: If a listener or an endpoint cannot be opened.
     package func run(handlesSignals: Bool = true) async throws {
-        signal(SIGPIPE, SIG_IGN)
+        for number in [SIGPIPE, SIGXFSZ] { signal(number, SIG_IGN) }
         if handlesSignals { StartupSignalRecorder.catchSignals() }
         do {
             // Bind the listeners first, so that a node that cannot bind them logs nothing but that error.

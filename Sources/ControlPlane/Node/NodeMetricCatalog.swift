@@ -57,8 +57,9 @@ enum NodeMetricCatalog {
         ) { $0.droppedLogLines },
         .counter(
             "apus_expressions_given_up_total",
-            "Route regex evaluations aborted at the work limit. The request gets 400; a body regex counts as not matching."
+            "Route regex evaluations aborted at the work limit. The request gets 400 or 413, or a body does not match."
         ) { $0.regexesOverBudget },
+        .gauge("apus_upload_disk_bytes", "Disk space that buffered request bodies use.") { $0.spooledBytes },
     ]
 
     private static let traceSpanMetrics: [MetricDefinition<NodeReport>] = [

@@ -33,6 +33,8 @@ package struct NodeReport: Sendable, Equatable {
     package var droppedLogLines = 0
     /// Regex matches that exceeded their budget and were treated as no match.
     package var regexesOverBudget = 0
+    /// The bytes of request bodies that are stored on disk.
+    package var spooledBytes: Int = 0
     /// The number of trace spans that were exported to a collector.
     package var exportedSpans = 0
     /// Spans that were not exported, by reason.

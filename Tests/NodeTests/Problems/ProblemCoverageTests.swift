@@ -16,7 +16,8 @@ import Testing
     /// Has no default, so that a new reason needs a decision.
     private func coverage(of reason: LocalResponseReason) -> Coverage {
         switch reason {
-        case .overloaded, .requestLimit, .resourcesExhausted, .queueFull, .queueTimeout: .node(.overloaded)
+        case .overloaded, .requestLimit, .resourcesExhausted, .uploadStorage, .queueFull, .queueTimeout:
+            .node(.overloaded)
         case .noBackend, .authUnavailable, .proxyLoopDetected, .internalError: .node(.localErrors)
         case .connectionRefused, .connectionTerminated, .connectTimeout, .responseTimeout, .responseStalled,
             .responseIncomplete, .invalidResponse, .backendUnreachable, .tlsProtocolError, .tlsCertificateError,

@@ -253,7 +253,7 @@ struct RequestBodyBasedRoutingTests {
             var clients: [Client] = []
             var statuses: [Int] = []
             // Send sequentially, so that all but the last are inspected and queued.
-            let refused = #"apus_errors_total{pool="main",reason="resources_exhausted"}"#
+            let refused = #"apus_errors_total{pool="main",reason="upload_storage"}"#
             let end = ContinuousClock.now + .seconds(300)
             for index in 0..<110 {
                 let client = try node.client()

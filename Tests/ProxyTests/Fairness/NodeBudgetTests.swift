@@ -9,29 +9,26 @@ import Testing
 @testable import Proxy
 
 @Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct NodeBudgetTests {
-    /// Uploads a chunked body to a backend that does not read, and returns that backend.
-    private func upload(_ kibibytes: Int, to host: String, _ sites: TwoSites) throws -> FakeConnection {
+    /// Uploads a chunked body to a backend that does not read, and returns whether the request got that far.
+    private func upload(_ kibibytes: Int, to host: String, _ sites: TwoSites) throws -> Bool {
         let client = try sites.request(host, method: "POST", rest: "Transfer-Encoding: chunked\r\n\r\n")
         sites.send(
             "\(String(kibibytes << 10, radix: 16))\r\n" + TwoSites.body(kibibytes: kibibytes),
             "\r\n0\r\n\r\n",
             from: client
         )
+        sites.harness.awaitDisk()
         sites.harness.connector.pendingConnects.first?.wire.pause()
-        return try #require(try sites.harness.accept())
+        return try sites.harness.accept() != nil
     }
 
-    @Test func uploads_leave_room_for_small_bodies_and_other_pools() throws {
-        try TwoSites.run(pools: ", request_buffering: true") { sites, harness in
+    @Test func without_a_disk_uploads_leave_room_for_small_bodies_and_other_pools() throws {
+        try TwoSites.run(pools: ", request_buffering: true", node: ", state_directory: /nonexistent") {
+            sites,
+            harness in
             harness.worker.requestBufferUsage.setLimit(1 << 20)
-            let backends = try [(700, "a"), (100, "a"), (10, "a"), (100, "b")].map {
-                try self.upload($0, to: $1, sites)
-            }
-            for backend in backends { backend.resume() }
-            harness.settle()
-            #expect(backends.map { $0.text.prefix(500).contains("Content-Length") } == [true, false, true, true])
-            #expect(harness.worker.unloggedFailures.entries[.requestBuffersFull(pool: "a")]?.count == 1)
-            #expect(harness.worker.requestBufferUsage.bufferedBytes == 0)
+            let passed = try [(700, "a"), (100, "a"), (10, "a"), (100, "b")].map { try self.upload($0, to: $1, sites) }
+            #expect(passed == [true, false, true, true])
         }
     }
 

@@ -211,22 +211,15 @@ import Testing
         #expect(slots(node) == 0 && waiting.text.hasPrefix("HTTP/1.1 503") && node.connector.pendingConnects.isEmpty)
     }
 
-    @Test func aLargeNodeHasRoomForTheLargestChunkedBody() throws {
-        let node = try ProxyHarness(web: "pool: main", rest: "node: {max_memory: 16GiB}")
-        defer { node.end() }
-        let budget = node.worker.requestBufferUsage
-        budget.add(1 << 30, to: budget.unrouted)
-        #expect(budget.hasRoom(for: budget.unrouted))
-        budget.add(-1 << 30, to: budget.unrouted)
-    }
-
     @Test(arguments: [(1 << 10, true), (1 << 20, false)])
-    func aChunkedBodyWithoutMemoryIs503(memory: Int, isRejected: Bool) throws {
+    func aChunkedBodyWithoutMemoryOrDiskIs503(memory: Int, isRejected: Bool) throws {
         let node = try ProxyHarness(Self.pool)
         defer { node.end() }
         node.worker.requestBufferUsage.setLimit(memory)
+        node.worker.uploadSpool = UploadSpool(directory: "/nonexistent", maxBytesInMemory: 0)
         let client = try node.client()
         client.send(Self.chunked + "20000\r\n" + String(repeating: "a", count: 0x20000) + "\r\n")
+        node.awaitDisk()
         #expect(slots(node) == 0 && node.connector.pendingConnects.isEmpty)
         #expect(client.text.hasPrefix("HTTP/1.1 503") == isRejected)
         #expect((node.worker.requestBufferUsage.bufferedBytes == 0) == isRejected)

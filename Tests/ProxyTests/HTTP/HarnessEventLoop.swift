@@ -29,11 +29,14 @@ final class HarnessEventLoop: EventLoop, @unchecked Sendable {
     /// Runs all due tasks, except those submitted by other threads.
     func run() { self.inner.run() }
 
-    /// Enqueues the tasks from other threads.
+    /// Enqueues the tasks from other threads, and returns whether there were any.
     ///
     /// The test chooses when, to stay deterministic.
-    func acceptCrossThreadTasks() {
-        for task in self.arrived.withLockedValue({ $0.take() }) { self.inner.execute(task) }
+    @discardableResult
+    func acceptCrossThreadTasks() -> Bool {
+        let tasks = self.arrived.withLockedValue { $0.take() }
+        for task in tasks { self.inner.execute(task) }
+        return !tasks.isEmpty
     }
 
     /// Advances the clock and runs the tasks that become due.

@@ -15,6 +15,9 @@ struct ReleasedConfigurationTests {
         "web.pools[next].stickySessions.onFull: move",
         "conditions.pools[tools].stickySessions.onFull: move",
         "caches.pools[games].stickySessions.onFull: wait",
+        "web.listeners[web].routes[1].match.body.maxBodyBytes: 65536",
+        "web.listeners[web].routes[2].match.body.maxBodyBytes: 65536",
+        "web.listeners[web].routes[3].match.body.maxBodyBytes: 65536",
     ]
 
     /// The names of a release's configuration files, without their extension.

@@ -6,7 +6,7 @@ extension Route.Body {
     /// Parses `match.body`: an optional JSON pointer or form field, and exactly one comparison.
     static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = ConfigurationSection(field, RouteKeys.body) else { return nil }
-        let limit = section.size("limit") ?? 64 << 10
+        let limit = section.size("limit")
         let json = section.field("json_pointer")
         let form = section.field("form_field")
         if json != nil, form != nil {

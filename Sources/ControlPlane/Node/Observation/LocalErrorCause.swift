@@ -11,6 +11,7 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
     case acceptFailure
     case requestLimit
     case resourcesExhausted
+    case uploadStorage
     case backendsFull
     case noBackend
     case authUnavailable
@@ -30,6 +31,7 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
         case .overloaded: self = .connectionLimit
         case .requestLimit: self = .requestLimit
         case .resourcesExhausted: self = .resourcesExhausted
+        case .uploadStorage: self = .uploadStorage
         case .queueFull, .queueTimeout: self = .backendsFull
         case .noBackend: self = .noBackend
         case .authUnavailable: self = .authUnavailable
@@ -43,7 +45,7 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
     var kind: ClusterProblem.Kind {
         switch self {
         case .connectionLimit, .handshakeLimit, .sessionLimit, .acceptFailure, .requestLimit, .resourcesExhausted,
-            .backendsFull:
+            .uploadStorage, .backendsFull:
             .overloaded
         case .noBackend, .authUnavailable, .proxyLoop, .internalError: .localErrors
         case .backendFailure: .requestsFailing
@@ -69,6 +71,7 @@ enum LocalErrorCause: Int, Sendable, CaseIterable {
         case .acceptFailure: "it could not accept connections, probably for lack of file descriptors"
         case .requestLimit: "the node or a listener was at max_requests"
         case .resourcesExhausted: "it ran out of file descriptors, local ports or buffers"
+        case .uploadStorage: "it could not store uploads in its state directory"
         case .backendsFull: "the backends of \(pool ?? "a pool") were at max_connections"
         case .noBackend: "\(pool ?? "a pool") had no usable backend"
         case .authUnavailable: "the forward_auth service, JWKS source or OIDC provider was unavailable"

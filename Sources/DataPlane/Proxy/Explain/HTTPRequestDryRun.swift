@@ -173,10 +173,9 @@ final class HTTPRequestDryRun {
             return nil
         }
         return switch progress {
-        case .needsMore: nil
+        case .needsMore, .tooLong: nil
         case .failed: .unrouted(.malformedBody)
-        case .complete, .tooLong:
-            RequestBodyBasedRouting.destination(of: exchange, using: inspector, isBodyComplete: progress == .complete)
+        case .complete: RequestBodyBasedRouting.destination(of: exchange, using: inspector)
         }
     }
 

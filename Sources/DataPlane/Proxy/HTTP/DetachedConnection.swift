@@ -40,7 +40,7 @@ extension ClientConnection {
     /// Continues without a client that has left, if its request is complete and may change state at the backend.
     func detachIfRequestIsComplete() -> Bool {
         guard let exchange = self.exchange, !exchange.method.isSafe, exchange.stateMachine.response == .pending,
-            exchange.pool?.settings.abortsOnClientHalfClose != true, !self.worker.isStopped
+            !exchange.abortsWithClient, !self.worker.isStopped
         else { return false }
         var input: ByteBuffer = self.input.unprocessedBytes ?? ByteBuffer()
         var (reader, rest): (BodyReader, ByteBuffer) = (exchange.requestBodyReader, input)

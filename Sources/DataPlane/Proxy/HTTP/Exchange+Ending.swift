@@ -83,6 +83,7 @@ extension Exchange {
 
     /// Releases the request data buffered for retries.
     func releaseReplayBuffers() {
+        if self.extras != nil { self.releaseSpooledBody() }
         if self.replayBody.take() != nil { self.extras?.releaseReplayCharge(on: self.worker) }
         if let head = self.requestHead.take() { self.worker.buffers.recycle(head) }
     }

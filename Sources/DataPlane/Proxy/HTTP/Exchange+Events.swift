@@ -75,6 +75,7 @@ extension Exchange {
     /// Resumes reading the request body and restarts the client's timeout.
     func upstreamBecameWritable() {
         self.bufferedBodyWasSent()
+        if let body = self.extras?.spooledBody { return SpooledBodySender.sendMore(of: body) }
         if self.stateMachine.request == .receivingBody {
             let now = self.worker.now
             self.extras?.uploadRateTracker?.beginWaitingForClient(now: now)
@@ -165,7 +166,9 @@ extension Exchange {
         case .idle, .complete:
             return self.connection.isWritable && self.connection.input.unprocessedBytes == nil
         case .receivingBody, .tunnel:
-            guard case .attached = self.stateMachine.upstream, let upstream = self.upstream else { return true }
+            guard case .attached = self.stateMachine.upstream, let upstream = self.upstream else {
+                return self.extras?.spooledBody?.isBackedUp != true
+            }
             return upstream.isWritable
         }
     }
@@ -197,10 +200,13 @@ extension Exchange {
         switch self.stateMachine.request {
         case .tunnel: Tunnel.clientHalfClosed(in: self, now: now)
         case .receivingBody where !self.connection.input.isStalled: self.abort(.clientGone, now: now)
-        case .complete where self.pool?.settings.abortsOnClientHalfClose == true: self.abort(.clientGone, now: now)
+        case .complete where self.abortsWithClient: self.abort(.clientGone, now: now)
         case .idle, .receivingBody, .complete: break
         }
     }
+
+    /// Whether `abort_on_close` applies, which must not truncate a complete body.
+    var abortsWithClient: Bool { self.pool?.settings.abortsOnClientHalfClose == true && !self.isSendingSpooledBody }
 
     func clientDisconnected(now: UInt64) {
         self.observeAbandonment(now: now)

@@ -40,9 +40,19 @@ extension Exchange {
         self.routeSettings?.maxBodySize ?? self.snapshot.settings.limitsAndTimeouts.maxBodySize
     }
 
-    /// Whether the request's `Content-Length` exceeds the limit.
+    /// Whether the request's `Content-Length`, or a body that was spooled for routing, exceeds the limit.
     var declaresTooLargeBody: Bool {
-        self.requestBodyReader.remainingContentLength.map { $0 > self.maxBodySize } ?? false
+        self.requestBodyReader.remainingContentLength ?? self.requestBodyReader.payloadBytes > self.maxBodySize
+    }
+
+    /// Whether the request has a body that no backend has received yet.
+    var hasUnsentBody: Bool { !self.requestBodyReader.isComplete || self.extras?.spooledBody?.sender.wasSent == false }
+
+    func trailerRules(keepsTrailersSeparate: Bool) -> TrailerRules {
+        var rules: TrailerRules = TrailerRules()
+        rules.limits = self.snapshot.settings.limitsAndTimeouts.headLimits
+        rules.receiverKeepsTrailersSeparate = keepsTrailersSeparate
+        return rules
     }
 
     func idleTimeout(in pool: PerLoopPoolState) -> UInt64 {

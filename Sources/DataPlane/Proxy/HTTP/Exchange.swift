@@ -158,6 +158,7 @@ final class Exchange {
             return self.abort(.clientGone, now: now)
         }
         if self.declaresTooLargeBody { return self.respond(.bodyTooLarge, now: now) }
+        if let body = self.extras?.spooledBody { return RequestBuffering.dispatch(body, to: pool) }
         guard RequestBuffering.beginIfNeeded(self, for: pool) else { return self.dispatch(to: pool, now: now) }
         RequestBuffering.awaitBody(of: self, sendContinue: forwarding.handlesExpectContinue, now: now)
     }
@@ -179,7 +180,7 @@ final class Exchange {
         if self.extras != nil {
             RequestBuffering.convertToContentLength(of: self)
             self.updateRequestBufferCharge()
-            if self.extras?.bufferedBodyBytes != 0 { self.stats.waitStartedAt = now }
+            if self.extras?.bufferedBodyBytes != 0 || self.extras?.spooledBody != nil { self.stats.waitStartedAt = now }
         }
         self.stats.readyAt = now
         self.pickBackend(from: pool, now: now)

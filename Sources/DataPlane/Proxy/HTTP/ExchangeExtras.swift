@@ -32,6 +32,10 @@ final class ExchangeExtras {
     var delay: UInt64 = 0
     /// The number of body bytes inspected but not yet forwarded.
     var bufferedBodyBytes = 0
+    /// A large body that has left the client connection's input.
+    var spooledBody: SpooledBody?
+    /// Whether routing has read the body, so that a condition which still needs it cannot be evaluated.
+    var isBodyInspected: Bool = false
     /// The buffered body bytes that have been written to a backend which has yet to accept them.
     var unsentBodyBytes: Int = 0
     /// The bytes that the node's request buffer budget has counted for this request.
@@ -86,6 +90,7 @@ final class ExchangeExtras {
     /// The size of the buffered request data, in bytes.
     var bufferedBytes: Int {
         (self.suspensionReason?.bufferedBytes ?? 0) + self.bufferedBodyBytes + self.unsentBodyBytes
+            + (self.spooledBody?.bytesInMemory ?? 0)
     }
 
     /// Whether the request or its response is waiting for a filter's asynchronous operation.
@@ -99,6 +104,7 @@ final class ExchangeExtras {
             worker.requestBufferUsage.add(-charge.bytes, to: charge.share)
         }
         self.releaseReplayCharge(on: worker)
+        self.spooledBody.take()?.release()
         self.responseBuffer.take()?.discard()
         self.retryPermits.releaseAll()
         self.resumption.take()?.cancel()

@@ -7,6 +7,7 @@ enum ExchangeTimeoutHandler {
     /// Returns the timeout for the current state, in nanoseconds.
     static func timeoutNanoseconds(of exchange: Exchange, _ pool: PerLoopPoolState) -> UInt64 {
         switch (exchange.stateMachine.response, exchange.stateMachine.request) {
+        case (.pending, .complete) where exchange.isSendingSpooledBody: exchange.idleTimeout(in: pool)
         case (.pending, .complete): RetryHandler.attemptTimeout(for: exchange, pool)
         case (.pending, _) where exchange.upstream?.isWritable != false: exchange.bodyReadTimeout
         // Tunnels use the tunnel timeout, unless the HTTP/2 client has half-closed its connection. Such a client sends
@@ -36,6 +37,7 @@ enum ExchangeTimeoutHandler {
             waiter.observeWastedWait(now: now)
             return .fail(waiter.queueTimeoutReason)
         }
+        if exchange.extras?.spooledBody?.isWaitingForDisk == true { return .fail(exchange.recordSpoolError(.timeout)) }
         if exchange.stateMachine.isTunnel {
             return SlowClientGuard.extendDeadlineIfOutputProgressed(exchange.connection, now: now)
                 ? .wait : .finish(.tunnelIdle)
@@ -55,8 +57,11 @@ enum ExchangeTimeoutHandler {
             if exchange.connection.stream?.isGRPC == true { exchange.recordTimeout("timeouts.idle") }
             return .fail(.bodyTimeout)
         }
-        if let step = RetryHandler.attemptTimedOut(exchange, now: now) { return step }
-        if exchange.stateMachine.request != .complete { exchange.recordTimeout("timeouts.idle") }
+        if exchange.stateMachine.request != .complete || exchange.isSendingSpooledBody {
+            exchange.recordTimeout("timeouts.idle")
+        } else if let step = RetryHandler.attemptTimedOut(exchange, now: now) {
+            return step
+        }
         return BackendFailover.backendFailed(exchange, .responseTimeout)
     }
 }

@@ -28,7 +28,7 @@ struct UpstreamAttempt: ~Copyable {
     /// If the connection is kept alive, the client's next request waits until it is back in the pool.
     consuming func end(for client: ClientConnection, keepAlive: Bool, now: UInt64) {
         guard let connection = self.connection else { return }
-        if keepAlive {
+        if keepAlive, connection.spooledBodyOffset == nil {
             client.pauseUntilBackendConnectionReleased()
             connection.returnToPoolAfterExchange(notifying: client, self.lease, now: now)
         } else {
@@ -50,6 +50,7 @@ struct UpstreamAttempt: ~Copyable {
     /// `rest` is the data already received after `head`.
     consuming func discardResponse(_ head: ResponseHead, rest: ByteBuffer, now: UInt64) {
         guard let connection = self.connection else { return }
-        connection.discardResponse(ResponseDrainer(head), receivedBody: rest, self.lease, now: now)
+        let drainer: ResponseDrainer? = connection.spooledBodyOffset == nil ? ResponseDrainer(head) : nil
+        connection.discardResponse(drainer, receivedBody: rest, self.lease, now: now)
     }
 }

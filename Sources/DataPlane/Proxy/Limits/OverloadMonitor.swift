@@ -67,7 +67,10 @@ package final class OverloadMonitor: Sendable {
         self.idlePermits.setLimit(min(Self.maxIdleConnections, DescriptorBudget.ceiling(for: .traffic) / 4))
         let encoderBudget: BufferBudget = BufferBudget()
         self.optionalMemory.register(encoderBudget)
+        // Files on a tmpfs count against the cgroup or the machine, but not as memory of the process.
+        let spool = UploadSpool(directory: node.stateDirectory, maxBytesInMemory: ProcessLimits.memoryLimit.bytes / 8)
         for worker in workers {
+            worker.uploadSpool = spool
             worker.filterResources.compressionScheduler.nodeBudget = encoderBudget
             worker.idleBudget = IdleBudget(sharing: self.idlePermits, loops: workers.count)
             worker.clients.capacity.connectionSemaphore = connectionCounter

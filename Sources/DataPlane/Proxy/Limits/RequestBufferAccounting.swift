@@ -9,7 +9,7 @@ extension Exchange {
         self.pool?.shared.requestBuffers ?? self.worker.requestBufferUsage.unrouted
     }
 
-    /// Whether a request that holds `bodyBytes` may go on buffering; `isOptional` means that it could stream instead.
+    /// Whether a request that holds `bodyBytes` may go on buffering; `isOptional` means that it can do without.
     func mayBuffer(bodyBytes: Int, isOptional: Bool = false) -> Bool {
         guard bodyBytes > Self.guaranteedBodyBytes else { return true }
         let (budget, share): (BufferBudget, BufferBudget.Share) = (

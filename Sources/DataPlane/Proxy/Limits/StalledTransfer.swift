@@ -74,7 +74,7 @@ struct StalledTransfer: Sendable {
         let extras: ExchangeExtras? = client.exchange?.extras
         let sizes: [Int?] = [
             client.input.unprocessedBytes?.readableBytes, client.stream?.unreadBytes,
-            extras?.responseBuffer?.allocatedBytes,
+            extras?.responseBuffer?.allocatedBytes, extras?.spooledBody?.bytesInMemory,
             (client.exchange?.upstream?.transport as? StreamConnectionAdapter)?.unreadBytes,
             // A filter of an idle event stream holds memory too, but that stream is not stalled.
             client.isWritable ? nil : extras?.bodyFilter?.heldBytes,

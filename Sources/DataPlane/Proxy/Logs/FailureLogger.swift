@@ -96,7 +96,7 @@ package final class FailureLogger: Sendable {
             message = "backend closed a reused connection; the request cannot be repeated safely"
             fields = ["pool": pool, "remedy": "if this recurs, check the backend for crashes, or set 'keepalive: 0'"]
         case .requestBuffersFull(let pool):
-            message = "request buffers are full; streaming the pool's large request bodies"
+            message = "request buffers are full; not searching the pool's large request bodies for a hash key"
             fields = ["pool": pool, "remedy": "add memory or nodes, or limit uploads with client_limit"]
         case .scriptError(let pool, let backend):
             message = "script wrote to standard error"

@@ -24,7 +24,7 @@ struct ProxyFailureCountsByCause: Sendable {
         case staticFile(directory: String, cause: String)
         /// A backend closed a reused connection, and the request could not be repeated.
         case closedOnReuse(pool: String)
-        /// A request body was streamed because its pool had used its share of the request buffers.
+        /// A request body was not searched for its hash key, because its pool had used its share of the request buffers.
         case requestBuffersFull(pool: String)
         /// A script wrote to standard error; the entry has the latest script and text.
         case scriptError(pool: String, backend: String)
@@ -61,14 +61,16 @@ struct ProxyFailureCountsByCause: Sendable {
     }
 
     /// Counts an error that prevented serving a client, unless the client caused it or it is routine.
-    mutating func add(_ reason: LocalResponseReason, listener: String, pool: String?) {
-        if reason.remedy != nil { self.add(.unserved(listener: listener, pool: pool, reason)) }
+    mutating func add(_ reason: LocalResponseReason, listener: String, pool: String?, cause: String? = nil) {
+        if reason.remedy != nil { self.add(.unserved(listener: listener, pool: pool, reason), violatedRule: cause) }
     }
 
     /// Counts the reason for which an exchange failed.
     mutating func add(_ reason: LocalResponseReason, _ detail: InvalidResponseError?, of exchange: Exchange) {
         let (listener, pool) = (exchange.connection.listener.name, exchange.pool?.settings.name)
-        guard reason.isBackendFailure else { return self.add(reason, listener: listener, pool: pool) }
+        guard reason.isBackendFailure else {
+            return self.add(reason, listener: listener, pool: pool, cause: detail?.violatedRule)
+        }
         guard let pool, let backend = exchange.backend?.shared else {
             return self.add(.unserved(listener: listener, pool: pool, reason), violatedRule: detail?.violatedRule)
         }
@@ -122,6 +124,7 @@ extension LocalResponseReason {
         case .queueTimeout: "add backends, or raise 'max_connections' or the pool's 'queue.timeout'"
         case .requestLimit: "add nodes, or raise 'max_requests' of the listener or node"
         case .resourcesExhausted: "raise LimitNOFILE=, add memory, or add backend addresses if source ports ran out"
+        case .uploadStorage: "provide more free space in a writable node.state_directory"
         case .proxyLoopDetected: "forwarding loop: point the pool at the backends instead of Apus"
         case .authUnavailable: "check the forward_auth service, JWKS source or OIDC provider"
         case .internalError: "report this bug with the node's log"

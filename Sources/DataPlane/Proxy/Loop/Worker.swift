@@ -75,6 +75,7 @@ final class Worker: @unchecked Sendable {
     private(set) var responseBufferUsage: BufferBudget = BufferBudget()
     /// The node's budget for ``RequestReplay``.
     private(set) var replayBufferUsage: BufferBudget = BufferBudget()
+    var uploadSpool: UploadSpool = UploadSpool(directory: "", maxBytesInMemory: 0)
     var optionalMemory: OptionalMemory = OptionalMemory()
     var memoryGuard: MemoryGuard?
     private(set) var allWorkers: [Worker] = []

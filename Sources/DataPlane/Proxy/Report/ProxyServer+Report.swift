@@ -124,6 +124,7 @@ extension ProxyServer {
         let (losses, spans) = (self.accessLogs.lossCounters.totals, self.spanExporter.counts)
         report.accessLogDroppedBytes = Int(clamping: losses.droppedBytes)
         report.accessLogWriteFailures = Int(clamping: losses.writeFailures)
+        report.spooledBytes = self.workers.first?.uploadSpool.usedBytes ?? 0
         report.regexesOverBudget = RegularExpression.abortedMatchCount
         report.exportedSpans = Int(clamping: spans.exported)
         report.droppedSpansByReason = [

@@ -35,6 +35,8 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     var proxyHeader: OutboundProxyProtocolHeader?
     /// Set if connection-based authentication has pinned the connection to a client.
     var pinnedConnectionSet: PinnedConnections?
+    /// The next offset to send of a ``SpooledBody``; nil unless the backend has yet to receive part of one.
+    var spooledBodyOffset: Int?
     /// Whether the connection came from the idle pool, and so may be stale.
     var isReused = false
     /// Whether this object represents one stream of an HTTP/2 connection, and so cannot be reused for another request.

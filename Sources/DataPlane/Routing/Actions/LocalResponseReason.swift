@@ -53,6 +53,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     case resourcesExhausted
     case shutdown
     case internalError
+    case uploadStorage
 
     /// The response status, or 0 if the client is gone or a response has already started.
     package var status: Int {
@@ -73,7 +74,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
             .tlsProtocolError, .tlsCertificateError, .tlsAlertReceived, .proxyLoopDetected:
             502
         case .noBackend, .queueFull, .queueTimeout, .requestLimit, .overloaded, .resourcesExhausted,
-            .authUnavailable:
+            .authUnavailable, .uploadStorage:
             503
         case .connectTimeout, .responseTimeout: 504
         case .versionNotSupported: 505
@@ -116,7 +117,8 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
         case .noRoute: "destination_not_found"
         case .proxyLoopDetected: "proxy_loop_detected"
         case .noBackend, .backendDown, .backendWithdrawn, .authUnavailable: "destination_unavailable"
-        case .queueFull, .queueTimeout, .requestLimit, .overloaded, .resourcesExhausted: "connection_limit_reached"
+        case .queueFull, .queueTimeout, .requestLimit, .overloaded, .resourcesExhausted, .uploadStorage:
+            "connection_limit_reached"
         case .connectionRefused: "connection_refused"
         case .connectionTerminated, .resetAfterClose, .shutdown: "connection_terminated"
         case .connectTimeout: "connection_timeout"
@@ -135,7 +137,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     /// The Retry-After value in seconds; nil if retrying would not help.
     package var retryAfterSeconds: Int? {
         switch self {
-        case .clientLimit, .queueFull, .queueTimeout, .requestLimit, .overloaded, .resourcesExhausted: 1
+        case .clientLimit, .queueFull, .queueTimeout, .requestLimit, .overloaded, .resourcesExhausted, .uploadStorage: 1
         default: nil
         }
     }
@@ -186,6 +188,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
         case .backendWithdrawn: "backend_withdrawn"
         case .resetAfterClose: "reset_after_close"
         case .resourcesExhausted: "resources_exhausted"
+        case .uploadStorage: "upload_storage"
         case .shutdown: "shutdown"
         case .internalError: "internal_error"
         }

@@ -1,4 +1,4 @@
-/// Evaluates many JSON pointers in one strict pass over a document (RFC 8259), without building a tree of values.
+/// Evaluates many JSON pointers in one strict pass over a document (RFC 8259), which may arrive in chunks.
 ///
 /// The whole document is validated so that parsers cannot disagree on where it ends. A duplicate key on a pointer's
 /// path makes its value ambiguous, because some parsers use the first and others the last.
@@ -8,41 +8,58 @@ struct JSONScanner {
         case missing
         /// The document is malformed or too deeply nested, or a key on the path is duplicated.
         case ambiguous
-        /// An unescaped string.
+        /// An unescaped string, truncated like a ``CapturedBodyValue``.
         case string([UInt8])
         /// A number, `true`, `false` or `null` as it is written.
-        case literal(UnsafeRawBufferPointer)
+        case literal([UInt8])
         /// An object or an array.
         case container
     }
 
-    /// The maximum nesting depth, which keeps recursion well within a thread's stack.
-    static let maxDepth = 128
-
-    /// The number of bytes scanned between checks of the CPU time budget.
-    ///
-    /// A single long string may exceed it.
-    private static let bytesPerBudgetCheck = 4_096
-
-    private var tokenizer: JSONTokenizer
-    private let pointerTree: JSONPointerTree
-    private let budget: RuleMatchingCPUBudget
-    /// The number of input bytes already counted against the CPU time budget.
-    private var bytesChargedToBudget = 0
-    /// The value found for each JSON pointer.
-    private var resultsByPointerIndex: [LookupResult]
-    /// How often each node of the JSON pointer tree was visited, to detect duplicate object keys.
-    private var visitCountsByPointerNode: [UInt8]
-
-    private init(_ bytes: UnsafeRawBufferPointer, _ tree: JSONPointerTree, _ budget: RuleMatchingCPUBudget) {
-        self.tokenizer = JSONTokenizer(bytes: bytes)
-        self.pointerTree = tree
-        self.budget = budget
-        self.resultsByPointerIndex = [LookupResult](repeating: .missing, count: tree.pointerCount)
-        self.visitCountsByPointerNode = [UInt8](repeating: 0, count: tree.nodes.count)
+    /// The next expected input.
+    private enum State {
+        case value, valueOrEnd, key, keyOrEnd, colon, separator
+        case string, escape, literal
+        case failed
     }
 
-    /// Looks up every JSON pointer, and returns the results by pointer index.
+    /// An open object or array.
+    private struct Container {
+        /// Its node in the pointer tree, or -1 if no pointer passes through it.
+        let node: Int
+        let isArray: Bool
+        var nextIndex: Int = 0
+    }
+
+    static let maxDepth: Int = 128
+
+    private let tree: JSONPointerTree
+    private var state: State = .value
+    private var containers: [Container] = []
+    /// The pointer tree node of the current value, or -1 if no pointer passes through it.
+    private var node: Int = 0
+    private var isInKey: Bool = false
+    private var isCapturing: Bool = false
+    private var token: CapturedBodyValue = CapturedBodyValue()
+    /// The escape sequence so far, without its backslash.
+    private var escape: [UInt8] = []
+    private var literal: JSONLiteralState = .minus
+    /// How often each node of the pointer tree was visited, to detect duplicate keys.
+    private var visitCounts: [UInt8]
+    private var resultBytes: Int = 0
+    /// The values found so far, by pointer index; further input can change one only to `ambiguous`.
+    private(set) var results: [LookupResult]
+
+    init(_ tree: JSONPointerTree) {
+        self.tree = tree
+        self.results = [LookupResult](repeating: .missing, count: tree.pointerCount)
+        self.visitCounts = [UInt8](repeating: 0, count: tree.nodes.count)
+    }
+
+    var hasFailed: Bool { self.state == .failed }
+    var capturedBytes: Int { self.resultBytes + self.token.count }
+
+    /// Looks up every JSON pointer in a whole document, and returns the results by pointer index.
     ///
     /// All results are ambiguous if the request's CPU budget runs out.
     static func lookUpPointers(
@@ -50,113 +67,149 @@ struct JSONScanner {
         in json: UnsafeRawBufferPointer,
         within budget: RuleMatchingCPUBudget
     ) -> [LookupResult] {
-        var scanner = JSONScanner(json, tree, budget)
-        let isValue = scanner.parseValue(at: 0, depth: 0)
-        scanner.tokenizer.skipWhitespace()
-        guard isValue, scanner.tokenizer.position == json.count else {
-            return Array(repeating: .ambiguous, count: tree.pointerCount)
-        }
-        scanner.markDuplicateKeysAmbiguous()
-        return scanner.resultsByPointerIndex
+        var scanner = JSONScanner(tree)
+        if !budget.scan(json, { scanner.scan($0) }) { scanner.state = .failed }
+        scanner.finish()
+        return scanner.results
     }
 
-    /// Marks results at or below a duplicated key as ambiguous.
-    private mutating func markDuplicateKeysAmbiguous() {
-        guard self.visitCountsByPointerNode.contains(where: { $0 > 1 }) else { return }
-        for (nodeIndex, node) in self.pointerTree.nodes.enumerated() {
-            self.visitCountsByPointerNode[nodeIndex] = max(
-                self.visitCountsByPointerNode[nodeIndex],
-                self.visitCountsByPointerNode[node.parent] > 1 ? 2 : 0
-            )
-            if self.visitCountsByPointerNode[nodeIndex] > 1, node.pointerIndex >= 0 {
-                self.resultsByPointerIndex[node.pointerIndex] = .ambiguous
-            }
-        }
-    }
-
-    /// Counts an occurrence of a JSON pointer's key, to detect duplicates.
-    ///
-    /// Returns the key's node index, or -1 if no pointer uses the key.
-    private mutating func recordKeyOccurrence(_ nodeIndex: Int?) -> Int {
-        guard let nodeIndex else { return -1 }
-        self.visitCountsByPointerNode[nodeIndex] = min(2, self.visitCountsByPointerNode[nodeIndex] + 1)
-        return nodeIndex
-    }
-
-    /// Parses a JSON value and its leading whitespace, returning false if it is invalid.
-    ///
-    /// `nodeIndex` is the value's node in the JSON pointer tree, or -1 if no pointer passes through it.
-    private mutating func parseValue(at nodeIndex: Int, depth: Int) -> Bool {
-        guard depth <= Self.maxDepth, self.tryChargeCPUBudget() else { return false }
-        self.tokenizer.skipWhitespace()
-        let start = self.tokenizer.position
-        let pointer = nodeIndex < 0 ? -1 : self.pointerTree.nodes[nodeIndex].pointerIndex
-        switch self.tokenizer.nextByte {
-        case UInt8(ascii: "{"):
-            if pointer >= 0 { self.resultsByPointerIndex[pointer] = .container }
-            return self.parseObject(at: nodeIndex, depth: depth)
-        case UInt8(ascii: "["):
-            if pointer >= 0 { self.resultsByPointerIndex[pointer] = .container }
-            return self.parseArray(at: nodeIndex, depth: depth)
-        case UInt8(ascii: "\""):
-            guard let text = self.tokenizer.parseString(unescaping: pointer >= 0) else { return false }
-            if pointer >= 0 { self.resultsByPointerIndex[pointer] = .string(text.withBytes { Array($0) }) }
-            return true
-        default:
-            guard self.tokenizer.parseLiteral() || self.tokenizer.parseNumber() else { return false }
-            if pointer >= 0 {
-                let text = UnsafeRawBufferPointer(rebasing: self.tokenizer.bytes[start..<self.tokenizer.position])
-                self.resultsByPointerIndex[pointer] = .literal(text)
-            }
-            return true
-        }
-    }
-
-    /// Charges the newly scanned bytes to the request's CPU budget.
-    ///
-    /// Returns false if the budget is exhausted.
-    private mutating func tryChargeCPUBudget() -> Bool {
-        let count = self.tokenizer.position - self.bytesChargedToBudget
-        guard count >= Self.bytesPerBudgetCheck else { return true }
-        self.bytesChargedToBudget = self.tokenizer.position
-        return self.budget.tryChargeSteps(count)
-    }
-
-    private mutating func parseObject(at nodeIndex: Int, depth: Int) -> Bool {
-        self.tokenizer.position += 1
-        self.tokenizer.skipWhitespace()
-        if self.tokenizer.consume(UInt8(ascii: "}")) { return true }
-        let members = nodeIndex < 0 ? nil : self.pointerTree.nodes[nodeIndex].childrenByKey
-        repeat {
-            self.tokenizer.skipWhitespace()
-            guard self.tokenizer.nextByte == UInt8(ascii: "\""),
-                let name = self.tokenizer.parseString(unescaping: members != nil)
-            else {
-                return false
-            }
-            self.tokenizer.skipWhitespace()
-            guard self.tokenizer.consume(UInt8(ascii: ":")) else { return false }
-            let member = self.recordKeyOccurrence(
-                members.flatMap { members in name.withBytes { members.value(of: $0) } }
-            )
-            guard self.parseValue(at: member, depth: depth + 1) else { return false }
-            self.tokenizer.skipWhitespace()
-        } while self.tokenizer.consume(UInt8(ascii: ","))
-        return self.tokenizer.consume(UInt8(ascii: "}"))
-    }
-
-    private mutating func parseArray(at nodeIndex: Int, depth: Int) -> Bool {
-        self.tokenizer.position += 1
-        self.tokenizer.skipWhitespace()
-        if self.tokenizer.consume(UInt8(ascii: "]")) { return true }
-        let elements = nodeIndex < 0 ? [:] : self.pointerTree.nodes[nodeIndex].childrenByIndex
+    mutating func scan(_ bytes: UnsafeRawBufferPointer) {
         var index = 0
-        repeat {
-            let element = self.recordKeyOccurrence(elements.isEmpty ? nil : elements[index])
-            guard self.parseValue(at: element, depth: depth + 1) else { return false }
+        while index < bytes.count {
+            let byte = bytes[index]
+            switch self.state {
+            case .failed: return
+            case .string:
+                index = self.scanString(bytes, from: index)
+                continue
+            case .escape: self.continueEscape(with: byte)
+            case .literal:
+                guard let next = self.literal.advanced(by: byte) else {
+                    self.endLiteral()
+                    continue
+                }
+                self.literal = next
+                if self.isCapturing { self.token.append(byte) }
+            default: if byte != 0x20, byte != 0x0A, byte != 0x0D, byte != 0x09 { self.beginToken(with: byte) }
+            }
             index += 1
-            self.tokenizer.skipWhitespace()
-        } while self.tokenizer.consume(UInt8(ascii: ","))
-        return self.tokenizer.consume(UInt8(ascii: "]"))
+        }
+    }
+
+    /// Ends the document, which makes the results final.
+    mutating func finish() {
+        if self.state == .literal { self.endLiteral() }
+        guard self.state == .separator, self.containers.isEmpty else {
+            self.results = Array(repeating: .ambiguous, count: self.tree.pointerCount)
+            return
+        }
+        guard self.visitCounts.contains(where: { $0 > 1 }) else { return }
+        for (index, node) in self.tree.nodes.enumerated() {
+            if self.visitCounts[node.parent] > 1 { self.visitCounts[index] = 2 }
+            if self.visitCounts[index] > 1, node.pointerIndex >= 0 { self.results[node.pointerIndex] = .ambiguous }
+        }
+    }
+
+    private mutating func beginToken(with byte: UInt8) {
+        switch (self.state, byte) {
+        case (.valueOrEnd, UInt8(ascii: "]")), (.keyOrEnd, UInt8(ascii: "}")), (.separator, UInt8(ascii: "]")),
+            (.separator, UInt8(ascii: "}")):
+            self.state = self.containers.popLast()?.isArray == (byte == UInt8(ascii: "]")) ? .separator : .failed
+        case (.value, _), (.valueOrEnd, _): self.beginValue(with: byte)
+        case (.key, UInt8(ascii: "\"")), (.keyOrEnd, UInt8(ascii: "\"")):
+            (self.state, self.isInKey, self.isCapturing) = (.string, true, self.containers.last?.node != -1)
+        case (.colon, UInt8(ascii: ":")): self.state = .value
+        case (.separator, UInt8(ascii: ",")):
+            self.state = self.containers.last.map { $0.isArray ? .value : .key } ?? .failed
+        default: self.state = .failed
+        }
+    }
+
+    private mutating func beginValue(with byte: UInt8) {
+        if let parent = self.containers.last, parent.isArray {
+            self.visit(parent.node < 0 ? nil : self.tree.nodes[parent.node].childrenByIndex[parent.nextIndex])
+            self.containers[self.containers.count - 1].nextIndex += 1
+        }
+        self.isCapturing = self.node >= 0 && self.tree.nodes[self.node].pointerIndex >= 0
+        if self.containers.count > Self.maxDepth {
+            self.state = .failed
+        } else if byte == UInt8(ascii: "\"") {
+            (self.state, self.isInKey) = (.string, false)
+        } else if byte == UInt8(ascii: "{") || byte == UInt8(ascii: "[") {
+            if self.isCapturing { self.record(.container) }
+            self.containers.append(Container(node: self.node, isArray: byte == UInt8(ascii: "[")))
+            self.state = byte == UInt8(ascii: "[") ? .valueOrEnd : .keyOrEnd
+        } else if let literal = JSONLiteralState(firstByte: byte) {
+            (self.state, self.literal) = (.literal, literal)
+            if self.isCapturing { self.token.append(byte) }
+        } else {
+            self.state = .failed
+        }
+    }
+
+    /// Makes a node that of the next value, and counts the visit.
+    private mutating func visit(_ node: Int?) {
+        self.node = node ?? -1
+        if let node { self.visitCounts[node] = min(2, self.visitCounts[node] + 1) }
+    }
+
+    private mutating func record(_ result: LookupResult) {
+        let pointer = self.tree.nodes[self.node].pointerIndex
+        guard case .missing = self.results[pointer] else { return }
+        self.results[pointer] = result
+        self.resultBytes += self.token.count
+    }
+
+    private mutating func endLiteral() {
+        self.state = self.literal.isComplete ? .separator : .failed
+        if self.isCapturing { self.record(.literal(self.token.bytes)) }
+        self.token.clear()
+    }
+
+    /// Scans a string up to its end, an escape or the end of the chunk, and returns the next index.
+    private mutating func scanString(_ bytes: UnsafeRawBufferPointer, from start: Int) -> Int {
+        var end = start
+        while end < bytes.count {
+            let byte = bytes[end]
+            if byte < 0x20 || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { break }
+            end += 1
+        }
+        if self.isCapturing { self.token.append(UnsafeRawBufferPointer(rebasing: bytes[start..<end])) }
+        guard end < bytes.count else { return end }
+        switch bytes[end] {
+        case UInt8(ascii: "\""): self.endString()
+        case UInt8(ascii: "\\"): self.state = .escape
+        default: self.state = .failed
+        }
+        return end + 1
+    }
+
+    private mutating func endString() {
+        self.state = self.isInKey ? .colon : .separator
+        if !self.isInKey {
+            if self.isCapturing { self.record(.string(self.token.bytes)) }
+        } else if self.isCapturing, let parent = self.containers.last?.node {
+            self.visit(self.token.bytes.withUnsafeBytes { self.tree.nodes[parent].childrenByKey.value(of: $0) })
+        } else {
+            self.visit(nil)
+        }
+        if self.isCapturing { self.token.clear() }
+    }
+
+    private mutating func continueEscape(with byte: UInt8) {
+        self.escape.append(byte)
+        // An escape is one character, `uXXXX`, or a surrogate pair such as `uD83D\uDE00`.
+        if self.escape[0] == UInt8(ascii: "u"), self.escape.count != 5, self.escape.count != 11 { return }
+        let scalar: Unicode.Scalar? = self.escape.withUnsafeBytes { bytes in
+            var tokenizer = JSONTokenizer(bytes: bytes)
+            return tokenizer.parseEscape()
+        }
+        guard let scalar else {
+            if self.escape.count != 5 { self.state = .failed }
+            return
+        }
+        if self.isCapturing { for unit in scalar.utf8 { self.token.append(unit) } }
+        self.escape.removeAll(keepingCapacity: true)
+        self.state = .string
     }
 }

@@ -103,7 +103,7 @@ struct JSONTokenizer {
     }
 
     /// Parses the escape sequence after a backslash.
-    private mutating func parseEscape() -> Unicode.Scalar? {
+    mutating func parseEscape() -> Unicode.Scalar? {
         let byte = self.nextByte
         self.position += 1
         switch byte {

@@ -1,7 +1,7 @@
 import HTTPWire
 
-/// Finds fields in an `application/x-www-form-urlencoded` body.
-enum URLEncodedFormScanner {
+/// Finds fields in an `application/x-www-form-urlencoded` body, which may arrive in chunks.
+struct URLEncodedFormScanner {
     enum LookupResult: Equatable {
         case found([UInt8])
         case missing
@@ -9,10 +9,28 @@ enum URLEncodedFormScanner {
         case ambiguous
     }
 
-    /// The number of body bytes scanned between checks of the CPU time budget.
-    private static let bytesPerBudgetCheck = 4_096
+    private let names: ByteStringTable
+    private var isInValue: Bool = false
+    /// The index of the current field, or nil if it is not looked up.
+    private var field: Int?
+    private var token: CapturedBodyValue = CapturedBodyValue()
+    /// The hexadecimal digits that the current escape still needs, and its value so far.
+    private var escape: (missingDigits: Int, value: UInt8) = (0, 0)
+    private var hasInvalidEscape: Bool = false
+    private var resultBytes: Int = 0
+    /// Whether a name has an invalid escape, which makes all fields ambiguous.
+    private(set) var hasFailed: Bool = false
+    /// The values found so far, by field index; further input can change one only to `ambiguous`.
+    private(set) var results: [LookupResult]
 
-    /// Looks up the form fields in `names`, and returns one result per name.
+    init(_ names: ByteStringTable) {
+        self.names = names
+        self.results = [LookupResult](repeating: .missing, count: names.count)
+    }
+
+    var capturedBytes: Int { self.resultBytes + self.token.count }
+
+    /// Looks up the form fields in `names` in a whole body, and returns one result per name.
     ///
     /// All results are ambiguous if the request's CPU budget runs out.
     static func lookUpFields(
@@ -20,63 +38,67 @@ enum URLEncodedFormScanner {
         in body: UnsafeRawBufferPointer,
         within budget: RuleMatchingCPUBudget
     ) -> [LookupResult] {
-        let ambiguous = [LookupResult](repeating: .ambiguous, count: names.count)
-        var results = [LookupResult](repeating: .missing, count: names.count)
-        var (start, charged) = (0, 0)
-        while start <= body.count {
-            var end = start
-            var separator = -1
-            while end < body.count, body[end] != UInt8(ascii: "&") {
-                if separator < 0, body[end] == UInt8(ascii: "=") { separator = end }
-                end += 1
-            }
-            let nameEnd = separator < 0 ? end : separator
-            let name = UnsafeRawBufferPointer(rebasing: body[start..<nameEnd])
-            guard let number = self.withDecoded(name, { names.value(of: $0) }) else { return ambiguous }
-            if let number, end > start {
-                let value = UnsafeRawBufferPointer(rebasing: body[min(nameEnd + 1, end)..<end])
-                if results[number] == .missing, let value = self.withDecoded(value, { Array($0) }) {
-                    results[number] = .found(value)
-                } else {
-                    results[number] = .ambiguous
-                }
-            }
-            start = end + 1
-            if start - charged >= self.bytesPerBudgetCheck {
-                guard budget.tryChargeSteps(start - charged) else { return ambiguous }
-                charged = start
-            }
-        }
-        return results
+        var scanner = URLEncodedFormScanner(names)
+        if !budget.scan(body, { scanner.scan($0) }) { scanner.hasFailed = true }
+        scanner.finish()
+        return scanner.results
     }
 
-    /// Calls `body` with the form-decoded bytes.
-    ///
-    /// Returns nil for an invalid escape.
-    private static func withDecoded<Result>(
-        _ text: UnsafeRawBufferPointer,
-        _ body: (UnsafeRawBufferPointer) -> Result
-    ) -> Result? {
-        guard QueryEncoding.hasEscapes(text) else { return body(text) }
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(text.count)
-        var index = 0
-        while index < text.count {
-            switch text[index] {
-            case UInt8(ascii: "+"):
-                bytes.append(0x20)
-            case UInt8(ascii: "%"):
-                guard index + 2 < text.count, let high = self.hexValue(text[index + 1]),
-                    let low = self.hexValue(text[index + 2])
-                else { return nil }
-                bytes.append(high << 4 | low)
-                index += 2
-            case let byte:
-                bytes.append(byte)
+    mutating func scan(_ bytes: UnsafeRawBufferPointer) {
+        for byte in bytes {
+            if byte == UInt8(ascii: "&") {
+                self.endField()
+            } else if !self.isInValue, byte == UInt8(ascii: "=") {
+                self.endName()
+            } else if !self.isInValue || self.field != nil {
+                self.decode(byte)
             }
-            index += 1
         }
-        return bytes.withUnsafeBytes(body)
+    }
+
+    /// Ends the body, which makes the results final.
+    mutating func finish() {
+        self.endField()
+        if self.hasFailed { self.results = [LookupResult](repeating: .ambiguous, count: self.names.count) }
+    }
+
+    private mutating func decode(_ byte: UInt8) {
+        if self.escape.missingDigits > 0 {
+            let digit: UInt8? = Self.hexValue(byte)
+            self.escape = (self.escape.missingDigits - 1, self.escape.value << 4 | (digit ?? 0))
+            if digit == nil { self.hasInvalidEscape = true }
+            if self.escape.missingDigits == 0 { self.token.append(self.escape.value) }
+        } else if byte == UInt8(ascii: "%") {
+            self.escape = (2, 0)
+        } else {
+            self.token.append(byte == UInt8(ascii: "+") ? 0x20 : byte)
+        }
+    }
+
+    private var isTokenValid: Bool { !self.hasInvalidEscape && self.escape.missingDigits == 0 }
+
+    private mutating func endName() {
+        if !self.isTokenValid { self.hasFailed = true }
+        self.field = self.token.bytes.withUnsafeBytes { self.names.value(of: $0) }
+        self.beginToken(isValue: true)
+    }
+
+    private mutating func endField() {
+        if !self.isInValue {
+            guard self.token.count > 0 || !self.isTokenValid else { return }
+            self.endName()
+        }
+        if let field = self.field {
+            let isClear: Bool = self.results[field] == .missing && self.isTokenValid
+            self.results[field] = isClear ? .found(self.token.bytes) : .ambiguous
+            if isClear { self.resultBytes += self.token.count }
+        }
+        self.beginToken(isValue: false)
+    }
+
+    private mutating func beginToken(isValue: Bool) {
+        (self.isInValue, self.escape, self.hasInvalidEscape) = (isValue, (0, 0), false)
+        self.token.clear()
     }
 
     /// The value of a hexadecimal digit.

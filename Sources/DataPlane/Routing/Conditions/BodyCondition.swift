@@ -6,7 +6,7 @@ final class BodyCondition: Sendable {
     enum MatchResult {
         case matches
         case fails
-        /// The condition cannot be evaluated until the request body has been read.
+        /// The condition cannot be evaluated until the request body has been read, or is too expensive for it.
         case needsBody
     }
 
@@ -18,7 +18,7 @@ final class BodyCondition: Sendable {
         case present(Bool)
     }
 
-    private enum Source: Sendable {
+    enum Source: Sendable {
         /// A value in a JSON body, identified by its index among the JSON pointers that the routes read.
         case json(Int)
         /// A form field, identified by its index among the form fields that the routes read.
@@ -26,16 +26,16 @@ final class BodyCondition: Sendable {
         case whole
     }
 
-    /// The maximum size of a matching body, in bytes.
+    /// The maximum size of a matching body, in bytes; `Int.max` without a `limit`.
     let maxBodySize: Int
-    private let source: Source
+    let source: Source
     private let matcher: ValueMatcher
 
     /// Compiles a request body condition, and registers its JSON pointer or form field in `attributes`.
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init(_ body: Route.Body, _ attributes: inout RequestAttributeRegistry) throws {
-        self.maxBodySize = body.maxBodyBytes
+        self.maxBodySize = body.maxBodyBytes ?? .max
         self.source =
             switch body.selector {
             case .json(let pointer): .json(attributes.registerJSONPointer(pointer))
@@ -52,63 +52,76 @@ final class BodyCondition: Sendable {
             }
     }
 
+    var hasLimit: Bool { self.maxBodySize != .max }
+    var readsAttribute: Bool { if case .whole = self.source { false } else { true } }
+    var regex: RegularExpression? { if case .regex(let regex) = self.matcher { regex } else { nil } }
+
     /// Evaluates the condition.
     ///
-    /// A body that is missing, too long or in another format does not match.
+    /// A body that is missing, exceeds the limit or is in another format does not match.
     func evaluate(_ request: RouteMatchContext) -> MatchResult {
         switch request.body {
-        case .unusable:
-            return .fails
-        case .unread:
-            // Skip reading the body if Content-Length already exceeds the limit.
-            if case .length(let length) = request.parser.request.framing, length > UInt64(self.maxBodySize) {
-                return .fails
-            }
-            if case .form = self.source, !request.attributeCache.isURLEncodedForm(request) { return .fails }
-            return .needsBody
+        case .unusable: return .fails
+        case .unread: return self.mayMatch(request) ? .needsBody : .fails
+        case .scanned(let scan): return self.mayMatch(request) ? scan.result(of: self, request) : .fails
         case .whole(let body):
-            guard body.count <= self.maxBodySize else { return .fails }
-            if case .form = self.source, !request.attributeCache.isURLEncodedForm(request) { return .fails }
+            guard body.count <= self.maxBodySize, self.mayMatch(request) else { return .fails }
             return self.matches(body, request) ? .matches : .fails
         }
+    }
+
+    /// Whether the request's `Content-Length` and `Content-Type` allow a match.
+    private func mayMatch(_ request: RouteMatchContext) -> Bool {
+        if case .length(let length) = request.parser.request.framing, length > UInt64(self.maxBodySize) { return false }
+        if case .form = self.source { return request.attributeCache.isURLEncodedForm(request) }
+        return true
     }
 
     private func matches(_ body: UnsafeRawBufferPointer, _ request: RouteMatchContext) -> Bool {
         let budget = request.budget
         guard budget.tryChargeSteps(1) else { return false }
         switch self.source {
-        case .whole:
-            guard case .regex(let regex) = self.matcher else { return false }
-            return regex.matches(body, within: budget) ?? false
+        case .whole: return self.regex?.matches(body, within: budget) ?? false
         case .form(let field):
-            switch request.attributeCache.formField(field, in: body, budget) {
-            case .ambiguous: return false
-            case .missing: return self.matchesMissingValue
-            case .found(let value): return value.withUnsafeBytes { self.matches(text: $0, budget) }
-            }
+            return self.result(for: request.attributeCache.formField(field, in: body, budget), budget) == .matches
         case .json(let pointer):
-            switch request.attributeCache.jsonValue(pointer, in: body, budget) {
-            case .ambiguous: return false
-            case .missing: return self.matchesMissingValue
-            case .string(let value): return value.withUnsafeBytes { self.matches(text: $0, budget) }
-            case .literal(let value):
-                if case .literal(let wanted) = self.matcher { return wanted.isEqual(to: value) }
-                return self.requiresOnlyPresence
-            case .container: return self.requiresOnlyPresence
-            }
+            return self.result(for: request.attributeCache.jsonValue(pointer, in: body, budget), budget) == .matches
         }
     }
 
-    private var matchesMissingValue: Bool { if case .present(false) = self.matcher { true } else { false } }
-    private var requiresOnlyPresence: Bool { if case .present(true) = self.matcher { true } else { false } }
-
-    private func matches(text: UnsafeRawBufferPointer, _ budget: RuleMatchingCPUBudget) -> Bool {
-        switch self.matcher {
-        case .text(let wanted): wanted.isEqual(to: text)
-        case .literal: false
-        case .prefix(let prefix): prefix.isPrefix(of: text)
-        case .regex(let regex): regex.matches(text, within: budget) ?? false
-        case .present(let wanted): wanted
+    func result(for value: URLEncodedFormScanner.LookupResult, _ budget: RuleMatchingCPUBudget) -> MatchResult {
+        switch value {
+        case .ambiguous: .fails
+        case .missing: self.result(isPresent: false)
+        case .found(let text): text.withUnsafeBytes { self.result(text: $0, budget) }
         }
+    }
+
+    func result(for value: JSONScanner.LookupResult, _ budget: RuleMatchingCPUBudget) -> MatchResult {
+        switch value {
+        case .ambiguous: return .fails
+        case .missing: return self.result(isPresent: false)
+        case .string(let text): return text.withUnsafeBytes { self.result(text: $0, budget) }
+        case .literal(let text):
+            if case .literal(text) = self.matcher { return .matches }
+            return self.result(isPresent: true)
+        case .container: return self.result(isPresent: true)
+        }
+    }
+
+    private func result(isPresent: Bool) -> MatchResult {
+        if case .present(isPresent) = self.matcher { .matches } else { .fails }
+    }
+
+    private func result(text: UnsafeRawBufferPointer, _ budget: RuleMatchingCPUBudget) -> MatchResult {
+        let isMatch: Bool? =
+            switch self.matcher {
+            case .text(let wanted): wanted.isEqual(to: text)
+            case .literal: false
+            case .prefix(let prefix): prefix.isPrefix(of: text)
+            case .regex(let regex): text.count > CapturedBodyValue.maxBytes ? nil : regex.matches(text, within: budget)
+            case .present(let wanted): wanted
+            }
+        return isMatch.map { $0 ? .matches : .fails } ?? .needsBody
     }
 }

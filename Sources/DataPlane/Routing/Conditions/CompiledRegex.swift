@@ -88,12 +88,15 @@ final class CompiledRegex: @unchecked Sendable {
         _ subject: UnsafeBufferPointer<UInt8>,
         from offset: Int,
         _ matchData: OpaquePointer,
-        _ context: OpaquePointer
+        _ context: OpaquePointer,
+        isPartial: Bool = false
     ) -> CInt {
-        let result: CInt = pcre2_match_8(self.code, subject.baseAddress, subject.count, offset, 0, matchData, context)
+        var options: UInt32 = isPartial ? UInt32(PCRE2_PARTIAL_HARD) : 0
+        let result: CInt =
+            pcre2_match_8(self.code, subject.baseAddress, subject.count, offset, options, matchData, context)
         guard result == PCRE2_ERROR_JIT_STACKLIMIT else { return result }
         // The JIT stack overflowed on a long value. Retry with the interpreter, which uses the heap.
-        let options: UInt32 = UInt32(PCRE2_NO_JIT)
+        options |= UInt32(PCRE2_NO_JIT)
         return pcre2_match_8(self.code, subject.baseAddress, subject.count, offset, options, matchData, context)
     }
 

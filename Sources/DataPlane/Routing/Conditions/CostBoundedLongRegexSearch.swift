@@ -21,6 +21,8 @@ struct CostBoundedLongRegexSearch {
     let budget: RuleMatchingCPUBudget
     /// Whether the search stopped before trying every offset.
     private(set) var wasAborted = false
+    /// The offset of the first match that more input could complete, after a partial search.
+    private(set) var partialMatchOffset: Int?
 
     init(
         _ regex: CompiledRegex,
@@ -34,15 +36,15 @@ struct CostBoundedLongRegexSearch {
         self.budget = budget
     }
 
-    /// Whether any part of the value matches.
-    mutating func matchesAnywhere() -> Bool {
+    /// Whether any part of the value matches; `isPartial` means that the value continues beyond the subject.
+    mutating func matchesAnywhere(from offset: Int = 0, isPartial: Bool = false) -> Bool {
         guard let context = pcre2_match_context_copy_8(self.regex.matchContext) else {
             self.wasAborted = true
             return false
         }
         defer { pcre2_match_context_free_8(context) }
         self.budget.checkCPUTimeLimit()
-        var (start, width) = (0, Self.maxOffsetsPerWindow)
+        var (start, width) = (offset, Self.maxOffsetsPerWindow)
         while start <= self.subject.count {
             // Clamp the window of starting offsets to the end of the searched value.
             let last = min(start + width - 1, self.subject.count)
@@ -50,10 +52,13 @@ struct CostBoundedLongRegexSearch {
             pcre2_set_offset_limit_8(context, last)
             pcre2_set_match_limit_8(context, limit)
             pcre2_set_depth_limit_8(context, limit)
-            let result = self.regex.match(self.subject, from: start, self.matchData, context)
+            let result = self.regex.match(self.subject, from: start, self.matchData, context, isPartial: isPartial)
             switch result {
             case 0...:
                 return true
+            case PCRE2_ERROR_PARTIAL:
+                self.partialMatchOffset = pcre2_get_startchar_8(self.matchData)
+                return false
             case PCRE2_ERROR_NOMATCH:
                 start = last + 1
                 width = min(2 * width, Self.maxOffsetsPerWindow)

@@ -95,6 +95,38 @@ package final class RegularExpression: Sendable {
         return search.wasAborted && !isFound ? nil : isFound
     }
 
+    enum PartialResult {
+        case found
+        /// There is no match so far, and none can start before this offset.
+        case none(before: Int)
+        case aborted
+    }
+
+    /// The bytes before a match that the regex may inspect, with an allowance for nested lookbehinds.
+    var maxLookbehindBytes: Int {
+        var characters: UInt32 = 0
+        pcre2_pattern_info_8(self.optimized.code, UInt32(PCRE2_INFO_MAXLOOKBEHIND), &characters)
+        return 4 * Int(characters) + 1_024
+    }
+
+    /// Searches part of a longer value with an unanchored regex, for a match that starts at `offset` or later.
+    func search(
+        _ part: UnsafeBufferPointer<UInt8>,
+        from offset: Int,
+        isLast: Bool,
+        within budget: RuleMatchingCPUBudget
+    )
+        -> PartialResult
+    {
+        guard !budget.isExhausted, let matchData = pcre2_match_data_create_8(1, nil) else { return .aborted }
+        defer { pcre2_match_data_free_8(matchData) }
+        var search = CostBoundedLongRegexSearch(self.optimized, matchData: matchData, subject: part, budget: budget)
+        if search.matchesAnywhere(from: offset, isPartial: !isLast) { return .found }
+        guard search.wasAborted else { return .none(before: search.partialMatchOffset ?? part.count) }
+        Self.abortedMatches.add(1, ordering: .relaxed)
+        return .aborted
+    }
+
     /// The ranges of the whole match and of each capture group; an empty array if there is no match.
     ///
     /// Unmatched groups get empty ranges. Returns nil and counts an aborted match if the cost limit is exceeded.

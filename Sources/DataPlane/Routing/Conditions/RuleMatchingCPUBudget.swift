@@ -78,6 +78,16 @@ package final class RuleMatchingCPUBudget {
         return !self.isExhausted
     }
 
+    /// Passes a body to `step` in small chunks, and returns false if the budget runs out before its end.
+    func scan(_ body: UnsafeRawBufferPointer, _ step: (UnsafeRawBufferPointer) -> Void) -> Bool {
+        let size: Int = Self.stepsPerClockCheck / 4
+        for start in stride(from: 0, to: body.count, by: size) {
+            guard start == 0 || self.tryChargeSteps(size) else { return false }
+            step(UnsafeRawBufferPointer(rebasing: body[start...].prefix(size)))
+        }
+        return true
+    }
+
     /// Checks now whether the CPU time budget is exhausted.
     ///
     /// Called around expensive operations.

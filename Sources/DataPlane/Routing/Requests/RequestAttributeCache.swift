@@ -22,7 +22,7 @@ final class RequestAttributeCache {
         }
     }
 
-    private let attributes: RequestAttributesUsedByRoutes
+    let attributes: RequestAttributesUsedByRoutes
     // The parsed values of the cookies, query parameters and body fields that the routes read. Each array is filled on first use.
     private var cookies: [UnsafeRawBufferPointer?] = []
     private var queryValuesByAttributeIndex: [[Parameter]] = []

@@ -19,6 +19,7 @@ package final class CompiledRouteGroup: Sendable {
     /// The host patterns of the routes that read or rewrite the request path; nil if such a route matches every host.
     private let pathDependentHosts: HostPatternIndex?
     let maxInspectedBodySize: Int
+    let maxRouteBodySize: UInt64
 
     /// Compiles the routes of the group at index `group`.
     ///
@@ -63,6 +64,7 @@ package final class CompiledRouteGroup: Sendable {
         (self.routes, self.actions, self.attributes) = (routes, actions, RequestAttributesUsedByRoutes(attributes))
         self.modifiesResponses =
             actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.cors != nil }
+        self.maxRouteBodySize = actions.compactMap(\.settings.maxBodySize).max() ?? 0
         self.maxInspectedBodySize = compiled.compactMap { $0.bodyCondition?.maxBodySize }.max() ?? 0
         let hostLists = routes.filter { $0.dependsOnPath || $0.splitTargetRoutes.contains(where: \.dependsOnPath) }.map(
             \.match.hosts

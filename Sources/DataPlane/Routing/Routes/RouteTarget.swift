@@ -44,8 +44,10 @@ package struct RouteMatchResult: BitwiseCopyable {
 package enum RequestBodyView {
     /// The request may have a body, which has not been read yet.
     case unread
-    /// The request has no body, or the body is larger than any route's body condition inspects.
+    /// The request has no body, or body conditions are to be skipped.
     case unusable
     /// The complete request body, without chunked framing.
     case whole(UnsafeRawBufferPointer)
+    /// A large body, whose conditions are evaluated while it arrives.
+    case scanned(BodyScan)
 }

@@ -51,6 +51,9 @@ package final class Router: Sendable {
         self.init(groups: [group], hasPathKeyedLimit: hasPathKeyedLimit)
     }
 
+    /// The largest `limits.body_size` that a route sets, or 0 if none does.
+    package var maxRouteBodySize: UInt64 { self.groups.reduce(0) { max($0, $1.maxRouteBodySize) } }
+
     /// Returns a matched route's compiled actions, given their index and the index of the route's group.
     package func actions(at index: Int32, inGroup groupIndex: Int32) -> RouteActions {
         self.groups[Int(groupIndex)].actions[Int(index)]

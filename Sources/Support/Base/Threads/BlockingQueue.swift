@@ -74,7 +74,8 @@ package final class BlockingQueue: @unchecked Sendable {
         }
     }
 
-    package var isFull: Bool { self.state.withLock { $0.unfinishedJobCount >= Self.maxUnfinishedJobs } }
+    var unfinishedJobCount: Int { self.state.withLock { $0.unfinishedJobCount } }
+    package var isFull: Bool { self.unfinishedJobCount >= Self.maxUnfinishedJobs }
 
     /// Runs a job and returns its result.
     ///

@@ -165,7 +165,7 @@ enum ExchangeRecorder {
                 pool.metrics.queueFailures.increment(Int(exchange.pickContext.priority.rawValue))
             }
         }
-        if let errorDetail, reason?.timeoutCause == nil {
+        if let errorDetail, reason?.timeoutCause == nil, reason != .uploadStorage {
             pool.metrics.invalidResponsesByViolation[errorDetail.violatedRule, default: 0] &+= 1
         }
         if exchange.stateMachine.isTunnel {

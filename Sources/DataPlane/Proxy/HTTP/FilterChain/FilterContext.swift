@@ -59,7 +59,7 @@ struct FilterContext {
 
     var method: HTTPWire.Method { self.exchange.method }
 
-    var hasUnreadBody: Bool { !self.exchange.requestBodyReader.isComplete }
+    var hasUnreadBody: Bool { self.exchange.hasUnsentBody }
 
     /// The number of body bytes still to be forwarded, or nil if it is unknown.
     var remainingContentLength: UInt64? { self.exchange.requestBodyReader.remainingContentLength }

@@ -14,7 +14,7 @@ enum BodyHashKeyExtractor {
     ) {
         let (key, bodyKeys) = sources.firstAvailableHashKey(in: exchange.requestView(rawHead))
         exchange.pickContext.hashKey = key
-        if !bodyKeys.isEmpty, !exchange.requestBodyReader.isComplete {
+        if !bodyKeys.isEmpty, exchange.hasUnsentBody {
             exchange.ensureExtras().bodyHashKeySources = bodyKeys
         }
     }
@@ -32,7 +32,12 @@ enum BodyHashKeyExtractor {
         _ = reader.read(&input, as: .plain) { chunk in
             payload.writeBytes(chunk.readableBytesView.prefix(length - payload.readableBytes))
         }
-        for source in exchangeState.bodyHashKeySources {
+        self.setHashKey(of: exchange, from: payload)
+    }
+
+    /// Sets the hash key from the start of a body's payload, if that contains a key.
+    static func setHashKey(of exchange: Exchange, from payload: ByteBuffer) {
+        for source in exchange.extras?.bodyHashKeySources ?? [] {
             guard let key = payload.withUnsafeReadableBytes({ JSONBodyHashKeyReader.hash(source, in: $0) }) else {
                 continue
             }

@@ -6,14 +6,13 @@ import Routing
 
 /// Buffers request bodies before picking a backend, to shield backends from slow clients or to find a hash key.
 ///
-/// The bytes stay in the client connection's input, and are later forwarded like any body that arrived before the
-/// backend connection.
+/// A small body stays in the client connection's input, and is later forwarded like any body that arrived before the
+/// backend connection. A large one becomes a ``SpooledBody``.
 enum RequestBuffering {
-    /// The maximum bytes buffered per request body, sized to fit uploads from phones.
-    static let maxBufferedBodyBytes = 16 << 20
-
-    /// The largest body of unknown length for a backend that needs the length, whatever `limits.body_size` allows.
-    private static let maxMeasuredBodyBytes: UInt64 = 1 << 30
+    /// The maximum bytes that a body which is needed whole keeps in the client connection's input.
+    private static let maxBytesInInput: Int = 1 << 20
+    /// The maximum bytes, with their chunked framing, that are buffered only to find a hash key.
+    private static let maxBytesForHashKey: Int = 16 << 20
 
     private static let continueResponse = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
 
@@ -21,46 +20,56 @@ enum RequestBuffering {
     static func awaitBody(of exchange: Exchange, sendContinue: Bool, now: UInt64) {
         exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyReadTimeout)
         // Skip 100 Continue if the client has already started sending the body.
-        guard sendContinue, exchange.connection.input.unprocessedBytes == nil else { return }
+        guard sendContinue, exchange.connection.input.unprocessedBytes == nil, exchange.extras?.spooledBody == nil
+        else { return }
         exchange.writeToClient(localHead: Self.continueResponse)
         exchange.connection.flush()
     }
 
+    /// Restarts the timeout after part of the body has arrived; returns false if the client was rejected as too slow.
+    static func awaitMore(of exchange: Exchange, receivedBytes: UInt64, now: UInt64) -> Bool {
+        guard SlowClientGuard.meetsMinimumUploadRate(exchange, receivedBytes: receivedBytes, now: now) else {
+            exchange.respond(.bodyTimeout, now: now)
+            return false
+        }
+        exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyReadTimeout)
+        return true
+    }
+
     /// Whether the body is read before a backend is picked, for buffering, routing or hashing.
     static func buffersBody(of exchange: Exchange, _ pool: PerLoopPoolState) -> Bool {
-        (pool.settings.buffersRequests && !exchange.requestBodyReader.isComplete)
-            || exchange.extras?.bufferedBodyBytes ?? 0 > 0
-            || exchange.extras?.bodyHashKeySources.isEmpty == false || self.measuresBody(of: exchange, pool)
+        self.needsWholeBody(of: exchange, pool) || exchange.extras?.isBodyInspected == true
+            || exchange.extras?.bodyHashKeySources.isEmpty == false
     }
 
-    /// Whether the whole body must be buffered, because its length is unknown and the backend needs it.
-    private static func measuresBody(of exchange: Exchange, _ pool: PerLoopPoolState) -> Bool {
-        pool.settings.isFastCGI && !exchange.requestBodyReader.isComplete
-            && exchange.requestBodyReader.remainingContentLength == nil
+    /// Whether the pool buffers requests, or its backends need a length that the request does not declare.
+    private static func needsWholeBody(of exchange: Exchange, _ pool: PerLoopPoolState) -> Bool {
+        guard !exchange.requestBodyReader.isComplete else { return false }
+        if pool.settings.isFastCGI, exchange.requestBodyReader.remainingContentLength == nil { return true }
+        // A streaming gRPC call may wait for a response before it ends.
+        return pool.settings.buffersRequests && (pool.settings.isFastCGI || exchange.connection.stream?.isGRPC != true)
     }
 
-    /// Returns the error for a body that is being measured and cannot be buffered any further.
-    private static func measuringError(of exchange: Exchange, _ body: BodyReader) -> LocalResponseReason? {
-        let limit: UInt64 =
-            exchange.maxBodySize == .max
-            ? UInt64(self.maxBufferedBodyBytes) : min(exchange.maxBodySize, self.maxMeasuredBodyBytes)
-        let buffered: Int = exchange.extras?.bufferedBodyBytes ?? 0
-        // The second limit is for the framing of tiny chunks.
-        if body.payloadBytes > limit || buffered > Int(limit) + self.maxBufferedBodyBytes { return .bodyTooLarge }
-        return body.isComplete || exchange.mayBuffer(bodyBytes: buffered) ? nil : .resourcesExhausted
+    /// Whether an incomplete body with this many bytes in the client connection's input must become a ``SpooledBody``.
+    static func needsSpool(_ exchange: Exchange, bufferedBytes: Int) -> Bool {
+        bufferedBytes > self.maxBytesInInput || !exchange.mayBuffer(bodyBytes: bufferedBytes, isOptional: true)
     }
 
     /// Starts buffering the request body, or returns false if it is to be forwarded immediately.
     static func beginIfNeeded(_ exchange: Exchange, for pool: PerLoopPoolState) -> Bool {
         guard exchange.stateMachine.request == .receivingBody else { return false }
-        let scansBody = exchange.extras?.bodyHashKeySources.isEmpty == false || self.measuresBody(of: exchange, pool)
-        guard pool.settings.buffersRequests || scansBody else { return false }
+        if let extras = exchange.extras, !exchange.mayBuffer(bodyBytes: extras.bufferedBodyBytes) {
+            // Routing has buffered more than the pool's share allows.
+            extras.suspensionReason = .body(exchange.requestBodyReader)
+            _ = SpooledBody.begin(for: exchange)
+            return true
+        }
+        guard exchange.extras?.bodyHashKeySources.isEmpty == false || self.needsWholeBody(of: exchange, pool) else {
+            return false
+        }
         let extras = exchange.ensureExtras()
-        // Scan the body again from the start, since its length or the load balancing hash key may need more of it than
-        // routing inspected.
-        if scansBody { extras.bufferedBodyBytes = 0 }
-        // A body that was inspected to find the route is buffered already.
-        guard extras.bufferedBodyBytes == 0 else { return false }
+        // Scan the body from the start, even if routing has inspected part of it.
+        extras.bufferedBodyBytes = 0
         extras.suspensionReason = .body(exchange.requestBodyReader)
         return true
     }
@@ -73,6 +82,7 @@ enum RequestBuffering {
             let pool = exchange.pool,
             var rest = exchange.connection.input.unprocessedBytes
         else { return false }
+        if let spooled = extras.spooledBody { return self.continueSpooling(spooled, of: exchange, for: pool) }
         extras.suspensionReason = nil
         let worker = exchange.worker
         let now = worker.now
@@ -91,33 +101,49 @@ enum RequestBuffering {
             exchange.respond(.malformedBody, now: now)
             return false
         }
-        let measures: Bool = self.measuresBody(of: exchange, pool)
-        let sizeError: LocalResponseReason? = body.payloadBytes > exchange.maxBodySize ? .bodyTooLarge : nil
-        if let error = measures ? self.measuringError(of: exchange, body) : sizeError {
-            exchange.respond(error, now: now)
+        if body.payloadBytes > exchange.maxBodySize {
+            exchange.respond(.bodyTooLarge, now: now)
             return false
         }
-        let hasEnough =
-            result == .complete
-            || (!pool.settings.buffersRequests
-                && body.payloadBytes >= BodyHashKeyExtractor.maxBodyBytesToSearch(extras))
-        let wantsMore: Bool = !hasEnough && extras.bufferedBodyBytes <= self.maxBufferedBodyBytes
-        if measures
-            ? result != .complete
-            : wantsMore && exchange.mayBuffer(bodyBytes: extras.bufferedBodyBytes, isOptional: true)
-        {
+        let needsWhole: Bool = self.needsWholeBody(of: exchange, pool)
+        let wantsMore: Bool =
+            result != .complete
+            && (needsWhole
+                || body.payloadBytes < BodyHashKeyExtractor.maxBodyBytesToSearch(extras)
+                    && extras.bufferedBodyBytes <= self.maxBytesForHashKey)
+        if wantsMore, needsWhole || exchange.mayBuffer(bodyBytes: extras.bufferedBodyBytes, isOptional: true) {
             extras.suspensionReason = .body(body)
-            guard SlowClientGuard.meetsMinimumUploadRate(exchange, receivedBytes: body.payloadBytes, now: now) else {
-                exchange.respond(.bodyTimeout, now: now)
-                return false
+            if needsWhole, self.needsSpool(exchange, bufferedBytes: extras.bufferedBodyBytes) {
+                return self.continueSpooling(SpooledBody.begin(for: exchange), of: exchange, for: pool)
             }
-            exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyReadTimeout)
+            _ = self.awaitMore(of: exchange, receivedBytes: body.payloadBytes, now: now)
             return false
         }
         if wantsMore { worker.unloggedFailures.add(.requestBuffersFull(pool: pool.settings.name)) }
         BodyHashKeyExtractor.setHashKeyFromBody(exchange, extras)
         exchange.dispatch(to: pool, now: now)
         return true
+    }
+
+    private static func continueSpooling(_ body: SpooledBody, of exchange: Exchange, for pool: PerLoopPoolState) -> Bool
+    {
+        guard body.receive(maxLength: exchange.maxBodySize) else { return false }
+        exchange.extras?.suspensionReason = nil
+        self.dispatch(body, to: pool)
+        return true
+    }
+
+    /// Dispatches a request whose spooled body is complete, after reading any hash key from it.
+    static func dispatch(_ body: SpooledBody, to pool: PerLoopPoolState) {
+        guard let exchange = body.exchange, let extras = exchange.extras else { return }
+        SpooledBodySender.prepare(body, of: exchange)
+        exchange.connection.setDeadline(.exchange, now: exchange.worker.now, after: exchange.bodyReadTimeout)
+        body.whenStored {
+            body.read(0..<min(body.length, BodyHashKeyExtractor.maxBodyBytesToSearch(extras))) { start, exchange in
+                BodyHashKeyExtractor.setHashKey(of: exchange, from: start)
+                exchange.dispatch(to: pool, now: exchange.worker.now)
+            }
+        }
     }
 
     /// Replaces chunked encoding with `Content-Length` on a fully buffered body.
@@ -136,18 +162,22 @@ enum RequestBuffering {
         else { return }
         let length = payload.readableBytes
         extras.bufferedBodyBytes = length
-        if let head = exchange.requestHead.take() {
-            let changed = Self.headWithContentLength(head, length: length)
-            exchange.requestHead = changed
-            for observer in extras.requestBodyObservers {
-                observer.upstreamHeadChanged(to: changed, FilterContext(exchange))
-            }
-            exchange.worker.buffers.recycle(head)
-        }
+        self.setContentLength(length, of: exchange)
         payload.writeBuffer(&rest)
         exchange.connection.input.unprocessedBytes = payload.readableBytes > 0 ? payload : nil
         exchange.requestBodyReader = BodyReader(RequestFraming.length(UInt64(length)))
         if length == 0 { exchange.stateMachine.requestEnded() }
+    }
+
+    /// Replaces `Transfer-Encoding` in the head for the backend.
+    static func setContentLength(_ length: Int, of exchange: Exchange) {
+        guard let head = exchange.requestHead.take() else { return }
+        let changed = Self.headWithContentLength(head, length: length)
+        exchange.requestHead = changed
+        for observer in exchange.extras?.requestBodyObservers ?? [] {
+            observer.upstreamHeadChanged(to: changed, FilterContext(exchange))
+        }
+        exchange.worker.buffers.recycle(head)
     }
 
     /// Whether a chunked body may have trailers, which require chunked encoding.

@@ -114,10 +114,7 @@ enum UpstreamRequestBuilder {
         _ rawHead: UnsafeRawBufferPointer,
         for pool: PerLoopPoolState
     ) {
-        var rules = TrailerRules()
-        rules.limits = exchange.snapshot.settings.limitsAndTimeouts.headLimits
-        rules.receiverKeepsTrailersSeparate = pool.settings.isHTTP2
-        exchange.requestBodyReader.setTrailerRules(rules)
+        exchange.requestBodyReader.setTrailerRules(exchange.trailerRules(keepsTrailersSeparate: pool.settings.isHTTP2))
         let reserved = (exchange.identityHeaders?.ignoredClientHeaderNames ?? HeaderNameSet())
             .union(exchange.routeSettings?.replacedRequestHeaders ?? HeaderNameSet())
             .union(exchange.snapshot.settings.otherTrustedHeaders)

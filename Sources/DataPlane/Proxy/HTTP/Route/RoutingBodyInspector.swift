@@ -9,8 +9,9 @@ import Routing
 struct RoutingBodyInspector {
     enum Progress: Equatable {
         case needsMore
+        /// The body is complete, or its rest cannot change the route.
         case complete
-        /// The body exceeds the inspection limit of every route.
+        /// The body is too large to match in one step.
         case tooLong
         /// The request body's chunked framing is invalid.
         case failed
@@ -23,7 +24,7 @@ struct RoutingBodyInspector {
 
     /// The original request head.
     let head: ByteBuffer
-    /// The maximum number of payload bytes to inspect.
+    /// The maximum number of payload bytes that are matched in one step.
     let maxPayloadBytes: Int
     /// The CPU nanoseconds already spent on matching the request head against routes, which count toward the request's limit.
     let routeMatchingCPUNanoseconds: Int64
@@ -34,6 +35,8 @@ struct RoutingBodyInspector {
     private var bodyReader: BodyReader
     /// The number of body bytes scanned so far, including chunked framing.
     private(set) var scannedBytes = 0
+    /// Takes the payload instead of ``decodedBody`` once that is too long.
+    private(set) var largeBodyScan: BodyScan?
 
     init(
         head: ByteBuffer,
@@ -47,7 +50,26 @@ struct RoutingBodyInspector {
         self.bodyReader = BodyReader(framing)
     }
 
-    var bufferedBytes: Int { self.head.readableBytes + self.decodedBody.readableBytes + self.scannedBytes }
+    var bufferedBytes: Int {
+        self.head.readableBytes + self.decodedBody.readableBytes + self.scannedBytes
+            + (self.largeBodyScan?.capturedBytes ?? 0)
+    }
+
+    /// The state of the body for route matching, given the bytes of ``decodedBody``.
+    func view(of payload: UnsafeRawBufferPointer) -> RequestBodyView {
+        self.largeBodyScan.map(RequestBodyView.scanned) ?? .whole(payload)
+    }
+
+    var payloadBytes: UInt64 { self.bodyReader.payloadBytes }
+
+    /// Passes the payload so far, and all further payload, to a scan.
+    mutating func beginLargeBodyScan(_ scan: BodyScan) {
+        self.decodedBody.withUnsafeReadableBytes { scan.scan($0) }
+        (self.largeBodyScan, self.decodedBody) = (scan, ByteBuffer())
+    }
+
+    /// Records that the scanned bytes have left the connection's input.
+    mutating func forgetInput() { self.scannedBytes = 0 }
 
     /// Decodes the bytes that have arrived since the last call.
     ///
@@ -56,6 +78,13 @@ struct RoutingBodyInspector {
         var rest = receivedBytes
         rest.moveReaderIndex(forwardBy: self.scannedBytes)
         let before = rest.readableBytes
+        if let scan = self.largeBodyScan {
+            let result = self.bodyReader.read(&rest, as: .plain) { $0.withUnsafeReadableBytes { scan.scan($0) } }
+            self.scannedBytes += before - rest.readableBytes
+            guard result != .failed else { return .failed }
+            scan.update(isComplete: result == .complete)
+            return scan.isDecided ? .complete : .needsMore
+        }
         var payload = self.decodedBody
         self.decodedBody = ByteBuffer()
         let result = self.bodyReader.read(&rest, as: .plain) { payload.writeImmutableBuffer($0) }
@@ -67,7 +96,8 @@ struct RoutingBodyInspector {
         case .needsMore:
             let isOnWireTooLong =
                 self.scannedBytes + rest.readableBytes > 2 * self.maxPayloadBytes + Self.maxFramingOverhead
-            return payload.readableBytes > self.maxPayloadBytes || isOnWireTooLong ? .tooLong : .needsMore
+            let length = self.bodyReader.payloadBytes &+ (self.bodyReader.remainingContentLength ?? 0)
+            return length > self.maxPayloadBytes || isOnWireTooLong ? .tooLong : .needsMore
         }
     }
 }

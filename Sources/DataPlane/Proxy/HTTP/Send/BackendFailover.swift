@@ -84,7 +84,8 @@ enum BackendFailover {
         -> Step
     {
         // Treat the close as an error if the backend had stopped reading the request body.
-        let isBroken = error != nil || (exchange.stateMachine.request == .receivingBody && !upstream.isWritable)
+        let isSending = exchange.stateMachine.request == .receivingBody || upstream.spooledBodyOffset != nil
+        let isBroken = error != nil || (isSending && !upstream.isWritable)
         let isWhole =
             exchange.responseBodyReader.isComplete || (exchange.responseBodyReader.isCloseDelimited && !isBroken)
         if isWhole, let bodyFilter = exchange.extras?.bodyFilter {

@@ -48,7 +48,9 @@ enum RequestBodyForwarder {
 
     /// Tells the body's observers, once, that the whole request has been received.
     static func notifyObserversIfComplete(_ exchange: Exchange) {
-        guard exchange.stateMachine.request == .complete, let extras = exchange.extras else { return }
+        guard exchange.stateMachine.request == .complete, let extras = exchange.extras, !exchange.hasUnsentBody else {
+            return
+        }
         while let observer = extras.requestBodyObservers.popLast() { observer.requestEnded(FilterContext(exchange)) }
     }
 }
@@ -76,6 +78,7 @@ extension Exchange {
             self.attempt?.needsFlush = upstream.needsFlush
         }
         self.setDeadline(usingTimeoutsOf: pool, now: now)
+        if let body = self.extras?.spooledBody { SpooledBodySender.begin(body, to: upstream) }
         // This call processes the client's buffered input, which may end the exchange.
         self.connection.backendAttached()
         upstream.resumeReading()
