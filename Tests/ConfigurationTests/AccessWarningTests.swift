@@ -27,20 +27,6 @@ import Testing
         #expect(found.count { $0.contains("admits every user") } == count)
     }
 
-    @Test(
-        arguments: [
-            ("path: /report/index.html", "", "/report/"), (#"path_regex: '.*\.html'"#, "", "/"),
-            ("path: /report.html", "try: ['${path}', '${path}.html']", "/report"),
-            ("path: /app.html", "try: ['${path}', /app.html]", "/any-missing-file"),
-            ("path_prefix: /report", "", nil), ("host: b.test, path: /index.html", "", nil),
-        ] as [(String, String, String?)]
-    )
-    func aProtectedFileIsServedUnderAnAlias(match: String, keys: String, alias: String?) throws {
-        let protected = "{match: {\(match)}, files: /srv, basic_auth: {users: {ann: hash}}}"
-        let found = try warnings("routes: [\(protected), {match: {host: a.test}, files: {directory: /srv, \(keys)}}]")
-        #expect(found.compactMap { $0.firstMatch(of: #/ as (\S+) without/#).map { String($0.1) } }.first == alias)
-    }
-
     @Test(arguments: [("login", "", 0), ("other", "", 1), ("other", "openid: {},", 0), ("other", "openid: off,", 0)])
     func tokensOfAnotherIssuerLackTheListenersAllow(issuer: String, keys: String, count: Int) throws {
         let jwt = "jwt: {jwks_url: 'https://login.test/k', issuer: 'https://\(issuer).test'}"

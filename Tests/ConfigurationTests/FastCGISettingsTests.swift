@@ -70,26 +70,11 @@ import Testing
         }
     }
 
-    @Test(
-        arguments: [
-            ("path: /a.php", "scripts: /*.php, path_info: true", "as /a.php/x"),
-            ("path_prefix: /a.php", "scripts: /a.php, path_info: true", nil),
-            ("path: /a.php", "scripts: /*.php", nil), ("path: /b/index.php", "scripts: /b/*.php", "as /b/ "),
-            ("path: /b/", "scripts: /b/*.php", "as /b/index.php"),
-            ("path_prefix: /b", "scripts: /index.php", "as /index.php/b"),
-            ("path_regex: '/b/.*[.]php'", "scripts: [/*.php, /b/**.php]", "as /b/ "),
-            ("path_regex: '/b/.*'", "scripts: /b/**.php", nil),
-            ("path_regex: '(?i)/(a|b)[.]php'", "scripts: /*.php, path_info: true", "as /a.php/x"),
-            ("path_regex: '/a[.]php(/.*)?'", "scripts: /a.php, path_info: true", nil),
-            ("path_regex: '.*/b/.*[.]php'", "scripts: /c/b/*.php", "as /c/b/ "),
-            ("path_prefix: /b", "path_info: false", nil), ("host: b", "scripts: /**.php", "uploaded files"),
-        ] as [(String, String, String?)]
-    )
-    func bypassesAreReported(match: String, keys: String, expected: String?) throws {
-        let all = try warnings(
-            yaml(routes: "{match: {\(match)}, respond: {status: 403}}, {pool: php}", fastCGI: ", " + keys)
-        )
-        #expect(all.count == (expected == nil ? 0 : 1) && all.allSatisfy { $0.contains(expected ?? "") }, "\(all)")
+    @Test func onlyAPatternForAllScriptsIsReported() throws {
+        let routes = "{match: {path: /a.php}, respond: {status: 403}}, {pool: php}"
+        #expect(try warnings(yaml(routes: routes, fastCGI: ", scripts: /*.php, path_info: true")) == [])
+        let all = try warnings(yaml(routes: routes, fastCGI: ", scripts: /**.php"))
+        #expect(all.map { $0.contains("uploaded files") } == [true])
     }
 
     @Test func aForbiddenSocketIsReported() throws {

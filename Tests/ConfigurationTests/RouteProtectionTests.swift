@@ -62,30 +62,17 @@ import Testing
         #expect(errors.count == 1 && errors[0].contains(message), "\(errors)")
     }
 
-    @Test(arguments: [
-        ("{match: {pools_down: a}, pool: b}", true), ("{match: {file_exists: /a}, files: /srv}", true),
-        ("{match: {pools_down: a, path_starts_with: /ad}, pool: b}", true),
-        ("{match: {pools_down: a, path_regex: '.*x'}, pool: b}", true),
-        ("{match: {file_exists: /a}, respond: {status: 503}}", false),
-        ("{match: {pools_down: a, path_prefix: /ad}, pool: b}", false),
-        ("{match: {pools_down: a, host: other}, pool: b}", false),
-        ("{match: {pools_down: a, methods: GET}, pool: b}, {match: {methods: GET}, pool: a}", false),
-        (
-            "{match: {pools_down: a, path_prefix: /admin}, respond: {status: 503}}, {match: {pools_down: a}, pool: b}",
-            false
-        ),
-    ])
-    func warnsIfAFallbackHidesAProtectedRoute(routes: String, warns: Bool) throws {
-        for protection in ["respond: {status: 403}", "\(Self.auth), pool: a"] {
-            let text = try warnings("routes: [\(routes), {match: {host: a, path_prefix: /admin}, \(protection)}]")
-            #expect(text.contains("requests bypass") == warns && !text.contains("never matches"), "\(text)")
-        }
-    }
-
-    @Test func inheritedAuthenticationProtectsAFallback() throws {
-        #expect(
-            try !warnings("\(Self.auth), routes: [{match: {pools_down: a}, pool: b}, {pool: a}]").contains("bypass")
-        )
+    @Test(
+        arguments: [
+            ("pools_down: a", "path_prefix: /a/b", "\(auth), pool: a", nil),
+            ("path_prefix: /a", "path_prefix: /a/b", "respond: {status: 403}", nil),
+            ("path_prefix: /a", "path_prefix: /a/b", "\(auth), pool: a", "only adds its authentication"),
+            ("host: a", "host: a", "respond: {status: 403}", "never matches"),
+        ] as [(String, String, String, String?)]
+    )
+    func reportsWhatRemainsOfAHiddenRoute(first: String, second: String, keys: String, expected: String?) throws {
+        let text = try warnings("routes: [{match: {\(first)}, pool: b}, {match: {\(second)}, \(keys)}]")
+        #expect(expected.map(text.contains) ?? !text.contains("routes[1]"), "\(text)")
     }
 
     @Test(arguments: [

@@ -84,6 +84,8 @@ final class TestSite {
         let request = StaticFileLookup(path: RequestPath.normalized(path), isHeadRequest: isHead) { name in
             Array((headers["\(name)"] ?? "").utf8)
         }
-        return Result { () throws(StaticFileError) in try StaticFileServer(files).response(request, mayBlock: true) }
+        return Result { () throws(StaticFileError) in
+            try StaticFileServer(files).response(request, mayBlock: true).response
+        }
     }
 }

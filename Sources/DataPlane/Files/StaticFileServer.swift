@@ -1,6 +1,6 @@
 package import ApusConfiguration
 package import Base
-import HTTPWire
+package import HTTPWire
 
 /// Serves static files from a directory.
 ///
@@ -65,7 +65,7 @@ package final class StaticFileServer: Sendable {
     /// Looks up the requested file.
     ///
     /// Unless `mayBlock` is set, this may throw ``StaticFileError/wouldBlock``.
-    package func response(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FileResponse {
+    package func response(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FoundFile {
         guard self.servesDotfiles || !Self.isHidden(request.path), !request.path.contains(0) else { throw .missing }
         do throws(StaticFileError) {
             guard mayBlock || self.fileSystem.isKnownToBeLocal else { throw .wouldBlock }
@@ -73,6 +73,29 @@ package final class StaticFileServer: Sendable {
         } catch {
             throw error == .wouldBlock && self.fileSystem.queue.isFull ? .tooManyOpen : error
         }
+    }
+
+    /// Returns the other paths under which the route serves a file that it has found for `request`.
+    package func aliases(of file: FoundFile, for request: StaticFileLookup) -> [PathAlias] {
+        if case .directoryRedirect = file.response { return [] }
+        var aliases: [PathAlias] = []
+        if file.path != request.path {
+            let candidate: CandidatePath = self.candidatePaths[file.candidateIndex]
+            let indexName: ArraySlice<UInt8> = file.path.dropFirst(candidate.path(for: request.path).count)
+            aliases.append(PathAlias(file.path, routePart: candidate.path(for: [Self.slash]) + indexName))
+        }
+        func addAlias(without suffix: some Collection<UInt8>, routePart: [UInt8]?) {
+            guard !suffix.isEmpty, file.path.suffix(suffix.count).elementsEqual(suffix) else { return }
+            aliases.append(PathAlias(file.path.dropLast(suffix.count), routePart: routePart))
+        }
+        for name in self.indexFileNames where file.path.dropLast(name.count).last == Self.slash {
+            addAlias(without: name, routePart: [Self.slash])
+        }
+        for candidate in self.candidatePaths where candidate.prefix.isEmpty {
+            addAlias(without: candidate.suffix ?? [], routePart: [Self.slash])
+        }
+        for coding in self.precompressedCodings { addAlias(without: coding.fileSuffix.utf8, routePart: nil) }
+        return aliases
     }
 
     private func openRoot(mayBlock: Bool) throws(StaticFileError) -> DirectoryHandle {
@@ -83,36 +106,29 @@ package final class StaticFileServer: Sendable {
         }
     }
 
-    private func tryCandidatePaths(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FileResponse
-    {
+    private func tryCandidatePaths(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FoundFile {
         let directory = try self.openRoot(mayBlock: mayBlock)
         if mayBlock, !self.fileSystem.isKnownToBeLocal { self.fileSystem.detectFileSystemType(directory.descriptor) }
         var miss: StaticFileError = .missing
         var last: [UInt8]?
-        for candidate in self.candidatePaths {
+        for (index, candidate) in self.candidatePaths.enumerated() {
             let path = candidate.path(for: request.path)
             guard path != last else { continue }
             last = path
             if path.last != Self.slash {
                 if let found = try self.findFile(path, request, below: directory, mayBlock: mayBlock, &miss) {
-                    return found
+                    return FoundFile(response: found, path: path, candidateIndex: index)
                 }
                 continue
             }
             for name in self.indexFileNames {
-                guard
-                    let found = try self.findFile(
-                        path + name,
-                        request,
-                        below: directory,
-                        mayBlock: mayBlock,
-                        &miss
-                    )
-                else {
+                let file: [UInt8] = path + name
+                guard let found = try self.findFile(file, request, below: directory, mayBlock: mayBlock, &miss) else {
                     continue
                 }
                 // Without the trailing slash, browsers would resolve relative links against the parent directory.
-                return candidate.suffix == nil || request.path.last == Self.slash ? found : .directoryRedirect
+                let isServed: Bool = candidate.suffix == nil || request.path.last == Self.slash
+                return FoundFile(response: isServed ? found : .directoryRedirect, path: file, candidateIndex: index)
             }
         }
         throw miss

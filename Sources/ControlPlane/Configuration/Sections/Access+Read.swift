@@ -1,7 +1,7 @@
 /// The authentication, CORS and request ID settings of a listener, or of a route that overrides them.
 struct AccessSettings: Sendable, Equatable {
     /// The keys that select an authentication method.
-    private static let authenticationKeys = ["basic_auth", "forward_auth", "openid", "jwt"]
+    static let authenticationKeys = ["basic_auth", "forward_auth", "openid", "jwt"]
 
     private(set) var authentication: Route.AuthenticationMethod?
     private(set) var cors: Route.CORS?

@@ -116,9 +116,7 @@ extension Configuration {
             loopChecker.check(listener)
             conditions.check(listener, field)
             bans.check(listener, field)
-            StaticFileAuthBypassChecker.check(listener, field)
             ShadowedRouteChecker.check(listener, field)
-            FallbackRouteChecker.check(listener, field)
         }
     }
 

@@ -79,7 +79,7 @@ struct FastCGILinker {
     }
 
     private func check(_ routes: [Route], _ field: ConfigurationValue) {
-        guard routes.contains(where: { $0.fastCGI != nil || $0.mirror != nil || !$0.fastCGIByPool.isEmpty }),
+        guard routes.contains(where: { $0.fastCGI != nil || $0.mirror != nil }),
             let fields = field.entry("routes")?.list(of: "routes", limit: .max), fields.count == routes.count
         else { return }
         for (index, route) in routes.enumerated() {
@@ -92,6 +92,5 @@ struct FastCGILinker {
                 fields[index].entry("mirror")?.reportError("cannot copy requests to a FastCGI pool; use an HTTP pool")
             }
         }
-        ScriptAuthBypassChecker.check(routes, fields: fields)
     }
 }

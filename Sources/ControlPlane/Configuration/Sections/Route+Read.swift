@@ -32,7 +32,11 @@ extension Route {
         route.checkTemplates(section)
         let own = AccessSettings(section, pools: pools, inheriting: access)
         own.reportIneffectiveKeys(section, of: route)
-        return (own.applied(to: route), isCatchAll)
+        route = own.applied(to: route)
+        if route.isFallback, !route.authenticates {
+            route.isPublicFallback = AccessSettings.authenticationKeys.contains { section.field($0)?.isOff == true }
+        }
+        return (route, isCatchAll)
     }
 
     private static func readMatch(_ field: ConfigurationValue, pools: PoolNameResolver) -> Match? {

@@ -51,8 +51,12 @@ struct ShadowedRouteChecker {
         else { return }
         for (index, route) in fields.enumerated() {
             guard let earlier = checker.addAndFindShadowingRoute(index) else { continue }
+            let protection =
+                listener.tcpRoutes == nil ? listener.routes[index].protection(after: listener.routes[earlier]) : nil
+            if protection == .denial { continue }
+            let effect = protection == .authentication ? "only adds its authentication" : "never matches"
             route.reportWarning(
-                "never matches, because the first matching route wins; move it before \(fields[earlier].keyPath) "
+                "\(effect), because the first matching route wins; move it before \(fields[earlier].keyPath) "
                     + "(\(field.report.formattedLocation(of: fields[earlier].location))), or remove it"
             )
         }
@@ -76,7 +80,8 @@ struct ShadowedRouteChecker {
     }
 
     private func firstRoute(covering route: Conditions, host: Route.Host?, paths: [Route.Path?]) -> Int? {
-        let scopes = Self.hosts(covering: host).flatMap { host in paths.map { Scope(host: host, path: $0) } }
+        let hosts: [Route.Host?] = [nil] + (host?.coveringPatterns ?? [])
+        let scopes = hosts.flatMap { host in paths.map { Scope(host: host, path: $0) } }
         return scopes.flatMap { earlierRouteIndicesByScope[$0] ?? [] }.filter { index in
             let earlier = routes[index]
             return (earlier.isSecure == nil || earlier.isSecure == route.isSecure)
@@ -84,18 +89,8 @@ struct ShadowedRouteChecker {
         }.min()
     }
 
-    /// Returns a host pattern and every wildcard pattern that covers it.
-    static func hosts(covering host: Route.Host?) -> [Route.Host?] {
-        switch host {
-        case nil: return [nil]
-        case .exact(let name), .wildcard(let name):
-            let dots = name.indices.filter { name[$0] == "." }
-            return [host, nil] + dots.map { Route.Host.wildcard(suffix: String(name[$0...].dropFirst())) }
-        }
-    }
-
     /// Returns a path condition, followed by every condition that matches a superset of its paths.
-    fileprivate static func paths(covering path: Route.Path?, startLengths: Set<Int>) -> [Route.Path?] {
+    private static func paths(covering path: Route.Path?, startLengths: Set<Int>) -> [Route.Path?] {
         switch path {
         case nil, .prefix("/"), .startsWith("/"), .regex(".*"), .regex("/.*"): return [nil]
         case .regex: return [path, nil]
@@ -111,25 +106,8 @@ struct ShadowedRouteChecker {
 }
 
 extension Route.Match {
-    /// Whether every request that meets the other conditions certainly meets these.
-    func covers(_ other: Self) -> Bool {
-        let coversHosts: Bool =
-            hosts.isEmpty
-            || !other.hosts.isEmpty
-                && other.hosts.allSatisfy { host in
-                    hosts.contains(where: ShadowedRouteChecker.hosts(covering: host).contains)
-                }
-        return coversHosts && coversIgnoringHostAndPath(other) && coversPath(of: other)
-    }
-
-    func coversPath(of other: Self) -> Bool {
-        let lengths: Set<Int> = if case .startsWith(let start) = path { [start.count] } else { [] }
-        let own: Route.Path? = ShadowedRouteChecker.paths(covering: path, startLengths: [])[0]
-        return ShadowedRouteChecker.paths(covering: other.path, startLengths: lengths).contains(own)
-    }
-
     /// Whether every request that meets the other conditions also meets these, ignoring hosts and paths.
-    fileprivate func coversIgnoringHostAndPath(_ other: Self) -> Bool {
+    package func coversIgnoringHostAndPath(_ other: Self) -> Bool {
         guard methods.isEmpty || !other.methods.isEmpty && other.methods.allSatisfy(methods.contains) else {
             return false
         }
@@ -144,7 +122,13 @@ extension Route.Match {
 
 extension Route {
     /// Whether the route passes some matching requests on to later routes.
-    var mayFallThrough: Bool { schemeIfSchemeOnlyRedirect != nil || selectsPoolFromMap }
+    package var mayFallThrough: Bool { schemeIfSchemeOnlyRedirect != nil || selectsPoolFromMap }
+
+    /// The protection that the route keeps although an earlier one takes all its requests.
+    fileprivate func protection(after earlier: Route) -> Protection? {
+        let isCatchAll: Bool = match.acceptsWholeHosts && match.coversHosts(of: earlier.match)
+        return earlier.servesContent && !isCatchAll ? protection : nil
+    }
 }
 
 extension [Route.NamedValue] {

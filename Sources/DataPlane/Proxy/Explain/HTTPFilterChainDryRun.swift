@@ -25,7 +25,9 @@ struct HTTPFilterChainDryRun {
             return self.record(filterName: "ACME challenge", filter.onRequest(request, context))
         case is CORSPreflightFilter: return self.record(filterName: "cors", filter.onRequest(request, context))
         case is CompressionFilter: return self.record(filterName: "compression", filter.onRequest(request, context))
-        case is CacheFilter: return filter.onRequest(request, context)
+        case is CacheFilter, is ScriptAliasFilter, is DeferredResultFilter: return filter.onRequest(request, context)
+        case let marker as ProtectionMarker:
+            return marker.cause.map { self.recordSkipped(filterName: "protection", result: $0) } ?? .next
         case let filter as PurgeFilter:
             return filter.verdict(for: request).map { self.record(filterName: "purge_from", .respond($0.response)) }
                 ?? .next

@@ -88,10 +88,11 @@ struct FilterChainBuilder {
                 // mirrored.
                 CompressionFilter(share.settings.responseSettings),
                 StaticFileFilter(share),
+                ScriptAliasFilter(share),
                 share.mirror.map(MirrorFilter.init),
                 self.resources.cache.flatMap { CacheFilter(effective, of: self.listener, cache: $0) },
             ]
-            chains[share] = FilterChain(filters + contentFilters)
+            chains[share] = FilterChain(filters + contentFilters, accessFilterCount: filters.count { $0 != nil })
         }
     }
 

@@ -66,8 +66,12 @@ struct RequestPipeline {
     func proceed(from position: Position, with result: FilterResult) -> RequestDestination {
         switch result {
         case .next: return self.runFilters(position.chain, startingAt: position.index + 1, then: position.nextStep)
-        case .respond(let response, let body): return self.prepareRequest(for: .response(response, body: body))
+        case .checkAliases(let aliases, let result): return self.check(aliases, at: position, then: result)
+        case .respond(let response, let body):
+            self.addProtectionCause(at: position)
+            return self.prepareRequest(for: .response(response, body: body))
         case .reject(let rejection):
+            self.addProtectionCause(at: position)
             if case .findRoute = position.nextStep, rejection.usesRouteHeadersAndErrorPages {
                 self.matchRouteForErrorHeaders()
             }
@@ -169,6 +173,15 @@ struct RequestPipeline {
         case .route(let match):
             exchange.dryRun?.record(match, for: request, body: context.body)
             return self.destination(for: match)
+        case .protectedRoute(let match, let protections):
+            exchange.dryRun?.record(match, for: request, body: context.body)
+            let plan = ProtectionPlan(
+                protections,
+                for: request,
+                matching: match.routePosition,
+                settings: self.snapshot.settings
+            )
+            return self.destination(for: match, plan: plan)
         case .needsNormalization(let normalization):
             let context = RoutingContext(body: context.body, routeMatchingCPUNanoseconds: budget.usedNanoseconds)
             return RequestHeadEdit(normalization, of: request)?.apply(to: self.rawHead, of: exchange) {
@@ -177,7 +190,7 @@ struct RequestPipeline {
         }
     }
 
-    private func destination(for match: RouteMatchResult) -> RequestDestination {
+    private func destination(for match: RouteMatchResult, plan: ProtectionPlan? = nil) -> RequestDestination {
         let (exchange, snapshot) = (self.exchange, self.snapshot)
         if match.isMatch {
             exchange.connection.listener.countRequest(forRouteAt: match.routePosition, of: snapshot)
@@ -198,16 +211,16 @@ struct RequestPipeline {
         }
         switch match.target {
         case .pool(let index):
-            return self.runFilters(
-                snapshot.settings.filterChains.forwardOnlyRouteChain,
-                then: .forward(poolIndex: index)
-            )
+            let chain = snapshot.settings.filterChains.forwardOnlyRouteChain
+            if let plan { return self.run(plan, before: chain?.filters ?? [], then: .forward(poolIndex: index)) }
+            return self.runFilters(chain, then: .forward(poolIndex: index))
         case .none: return self.runFilters(snapshot.settings.filterChains.noRouteChain, then: .reportNoRoute)
         case .actions(let index, let group):
             let actions = snapshot.settings.router.actions(at: index, inGroup: group).actionsForSplitTarget(
                 using: exchange.worker.random.next()
             )
             let chain = snapshot.settings.filterChains[actions]
+            if let plan { return self.run(plan, for: actions, before: chain?.filters ?? [], then: .resolveRouteTarget) }
             return self.withCredentialsRemoved(by: chain, restoresHead: true) { pipeline in
                 pipeline.setRoute(actions, chain)
                 return pipeline.runFilters(chain, then: .resolveRouteTarget)
@@ -252,6 +265,61 @@ struct RequestPipeline {
         let cause = hasClearPath ? "route matching exceeded its work limit" : "ambiguous request path"
         self.exchange.ensureExtras().errorDetail = InvalidResponseError(cause)
         return self.prepareRequest(for: .rejection(RequestRejection(.malformedRequest)))
+    }
+
+    // MARK: Protections of other routes
+
+    /// Runs the filters of the routes that protect the request, and then the `remaining` ones of the matched route.
+    ///
+    /// `route` is the matched route if it has yet to be set.
+    @inline(never)
+    private func run(
+        _ plan: ProtectionPlan,
+        for route: RouteActions? = nil,
+        before remaining: [any HTTPFilter],
+        then nextStep: NextStep
+    ) -> RequestDestination {
+        let chain: FilterChain? = plan.chain(before: remaining)
+        if plan.respondingRoute != nil { self.exchange.extras?.renderedTemplates = nil }
+        if let cause = plan.denialCause { FilterContext(self.exchange).setErrorDetail(cause) }
+        return self.withCredentialsRemoved(by: chain, restoresHead: true) { pipeline in
+            if let route = plan.respondingRoute ?? route { pipeline.setRoute(route, chain) }
+            return pipeline.runFilters(chain, then: plan.respondingRoute == nil ? nextStep : .resolveRouteTarget)
+        }
+    }
+
+    /// Applies the protections of other paths to the request's file or script, and then a filter's decision.
+    @inline(never)
+    private func check(_ aliases: [PathAlias], at position: Position, then result: FilterResult) -> RequestDestination {
+        guard let route = self.exchange.matchedRoute?.actions.routePosition else {
+            preconditionFailure("the request has no route")
+        }
+        let (settings, request, budget) = (self.snapshot.settings, self.request, self.exchange.worker.routeMatchBudget)
+        guard settings.router.mayProtect(aliases, from: route) else {
+            return self.proceed(from: position, with: result)
+        }
+        budget.reset()
+        let body: RequestBodyView = self.exchange.parser.request.framing == .none ? .unusable : .unread
+        var search = ProtectionSearch(in: settings.router, for: request, matching: route, body: body, budget: budget)
+        guard case .found(let protections) = search.run(for: aliases) else { return self.rejectAmbiguousRoute() }
+        guard
+            let plan = ProtectionPlan(
+                protections,
+                for: request,
+                matching: route,
+                current: position.chain,
+                settings: settings
+            )
+        else { return self.proceed(from: position, with: result) }
+        let remaining: ArraySlice<any HTTPFilter> = position.chain.requestFilters.dropFirst(position.index + 1)
+        return self.run(plan, before: [DeferredResultFilter(result)] + remaining, then: position.nextStep)
+    }
+
+    /// Names the protecting route in the access log, if it is one of its filters that ends the request.
+    private func addProtectionCause(at position: Position) {
+        guard let cause = position.chain.protectionCause(at: position.index) else { return }
+        let detail: String = self.exchange.extras?.errorDetail?.message ?? cause
+        FilterContext(self.exchange).setErrorDetail(detail == cause ? cause : "\(detail); \(cause)")
     }
 
     // MARK: The destination

@@ -34,6 +34,8 @@ struct RequestAttributeRegistry {
 
 /// All request attributes that a listener's routes read, so that a request is parsed once for all of them.
 final class RequestAttributesUsedByRoutes: Sendable {
+    static let none: RequestAttributesUsedByRoutes = RequestAttributesUsedByRoutes(RequestAttributeRegistry())
+
     let cookies: ByteStringTable
     let queryParameters: ByteStringTable
     let formFields: ByteStringTable

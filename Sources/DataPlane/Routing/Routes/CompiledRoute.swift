@@ -154,7 +154,7 @@ final class CompiledRoute: @unchecked Sendable {
     }
 
     /// Returns the first failed condition other than host, path and body, if any.
-    private func firstFailedConditionAfterPath(_ request: RouteMatchContext) -> RouteCondition? {
+    func firstFailedConditionAfterPath(_ request: RouteMatchContext) -> RouteCondition? {
         if let client = self.clientCondition, !client.matches(request.client.address) { return .client }
         if !self.methods.isEmpty {
             let method = request.parser.request.methodName.slice(of: request.headBytes)
@@ -182,8 +182,15 @@ final class CompiledRoute: @unchecked Sendable {
     }
 
     private func matchesPath(_ request: RouteMatchContext) -> Bool {
-        let path = request.normalizedPath
-        return switch self.path {
+        self.path.matches(request.normalizedPath, of: request)
+    }
+}
+
+extension CompiledRoute.PathMatcher {
+    /// Whether a normalized path matches; a regex is charged to the request.
+    @inline(__always)
+    func matches(_ path: UnsafeRawBufferPointer, of request: RouteMatchContext) -> Bool {
+        switch self {
         case .any: true
         case .exact(let wanted): wanted.isEqual(to: path)
         case .prefix(let prefix):

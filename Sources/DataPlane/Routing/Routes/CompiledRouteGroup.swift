@@ -7,6 +7,8 @@ package final class CompiledRouteGroup: Sendable {
     package let routes: [Route]
     /// All routes by host and path.
     let routeIndex: RouteIndex
+    /// The tables for ``ProtectionSearch``; nil if the group needs none.
+    let protections: ProtectionIndex?
     /// The routes' actions, indexed by ``RouteTarget/actions(_:group:)``.
     package let actions: [RouteActions]
     /// The cookies, query parameters and body fields that the routes read.
@@ -74,7 +76,8 @@ package final class CompiledRouteGroup: Sendable {
         self.pathDependentHosts = hostLists.contains([]) ? nil : HostPatternIndex(hostLists, routes: &routesByPattern)
         let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skipWhenClientTLSEquals == nil
         self.catchAllTarget = isCatchAll ? compiled.first?.target : nil
-        self.routeIndex = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
+        self.routeIndex = RouteIndex(compiled, hosts: routes.map(\.match.hosts), paths: compiled.map(\.path))
+        self.protections = ProtectionIndex(routes, compiled: compiled)
     }
 
     /// Whether any route for this host reads or rewrites the request path.

@@ -52,13 +52,9 @@ extension Router {
         budget: RuleMatchingCPUBudget
     ) -> [(location: RouteTablePosition, condition: RouteCondition)] {
         let host = request.parser.request.host.slice(of: request.headBytes)
-        let buckets = self.groupIndicesByHostBucket
-        let dynamic =
-            buckets.isEmpty
-            ? [] : buckets[DynamicRouteGroup.bucketIndex(ofHost: host)] + buckets[DynamicRouteGroup.wildcardBucketIndex]
         var failures: [(location: RouteTablePosition, condition: RouteCondition)] = []
         _ = self.withNormalizedPath(request.path, of: request) { path in
-            for number in [0] + dynamic {
+            for number in self.groupIndices(for: request) {
                 let group = self.groups[number]
                 let context = RouteMatchContext(
                     request,

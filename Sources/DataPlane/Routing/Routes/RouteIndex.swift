@@ -18,12 +18,12 @@ struct RouteIndex: Sendable {
 
     /// Builds the index.
     ///
-    /// `hosts` holds each route's host patterns.
-    init(_ routes: [CompiledRoute], hosts: [[Route.Host]]) {
+    /// `hosts` holds each route's host patterns, and `paths` the condition under which it is indexed.
+    init(_ routes: [CompiledRoute], hosts: [[Route.Host]], paths: [CompiledRoute.PathMatcher]) {
         var indices: [[Int]] = []
         let patterns = HostPatternIndex(hosts, routes: &indices)
         var routeLists = CandidateRouteLists()
-        let pathTables = indices.map { RoutePathTable($0, of: routes, &routeLists) }
+        let pathTables = indices.map { RoutePathTable($0, paths: paths, &routeLists) }
         self.maxCandidateListsByHostPattern = pathTables.indices.map { pattern in
             var count = 0
             patterns.forEachCoveringPattern(startingAt: pattern) { count += pathTables[$0].maxCandidateListCount }
@@ -56,9 +56,23 @@ struct RouteIndex: Sendable {
         }
     }
 
+    /// Calls `body` with each route for a host that may match a path, in order.
+    func forEachCandidate(host: UnsafeRawBufferPointer, path: UnsafeRawBufferPointer, _ body: (CompiledRoute) -> Void) {
+        let pattern: Int = self.hostPatternIndex(for: host)
+        withUnsafeTemporaryAllocation(
+            of: CandidateRouteLists.MergeIterator.Cursor.self,
+            capacity: self.maxCandidateListsByHostPattern[pattern]
+        ) { memory in
+            var walk = CandidateRouteLists.MergeIterator(in: memory)
+            self.addCandidateLists(for: path, hostPatternIndex: pattern, to: &walk)
+            while let index = walk.next(of: self.routeLists) { body(self.routes[index]) }
+        }
+    }
+
     /// Adds the lists of routes that may match a path.
     ///
     /// Each path prefix is hashed once for all host patterns.
+    @inline(__always)
     private func addCandidateLists(
         for path: UnsafeRawBufferPointer,
         hostPatternIndex pattern: Int,

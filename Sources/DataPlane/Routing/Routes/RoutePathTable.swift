@@ -33,7 +33,7 @@ struct RoutePathTable: Sendable {
     var maxCandidateListCount: Int { 1 + (self.paths.map { $0.maxPrefixDepth + 2 } ?? 0) }
 
     /// Indexes the routes at the ascending `indices`, storing the resulting lists in `lists`.
-    init(_ indices: [Int], of routes: [CompiledRoute], _ lists: inout CandidateRouteLists) {
+    init(_ indices: [Int], paths: [CompiledRoute.PathMatcher], _ lists: inout CandidateRouteLists) {
         guard indices.count > Self.maxRoutesForLinearScan else {
             self.anyPathRouteListIndex = lists.addList(indices)
             self.paths = nil
@@ -50,7 +50,7 @@ struct RoutePathTable: Sendable {
             maxDepth = max(maxDepth, depth)
         }
         for index in indices {
-            switch routes[index].path {
+            switch paths[index] {
             case .any, .regex: unindexedRouteList.append(index)
             case .exact(let path): exact[path, default: []].append(index)
             case .prefix(let prefix): add(index, under: prefix)

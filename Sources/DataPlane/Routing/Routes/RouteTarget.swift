@@ -29,6 +29,8 @@ package struct RouteTablePosition: BitwiseCopyable {
 /// The target that the router selected and the route it belongs to.
 package struct RouteMatchResult: BitwiseCopyable {
     package var target: RouteTarget
+    /// Whether another route may protect the request, which ``ProtectionSearch`` decides.
+    package var mayBeProtected: Bool = false
     /// The matched route; valid only if `isMatch`.
     package var routePosition = RouteTablePosition(groupIndex: 0, indexInGroup: 0)
 
@@ -38,6 +40,9 @@ package struct RouteMatchResult: BitwiseCopyable {
         case .none, .needsBody, .hasDotSegments, .ambiguous: false
         }
     }
+
+    package static var needsBody: Self { Self(target: .needsBody) }
+    package static var ambiguous: Self { Self(target: .ambiguous) }
 }
 
 /// The state of a request body during route matching.

@@ -1,5 +1,5 @@
 package import ApusConfiguration
-import HTTPWire
+package import HTTPWire
 
 /// A listener's routes, compiled into tables: first match wins.
 package final class Router: Sendable {
@@ -22,6 +22,9 @@ package final class Router: Sendable {
     private let hasPathKeyedLimit: Bool
     /// The maximum number of body bytes that any route reads.
     package let maxInspectedBodySize: Int
+    /// Whether any route authenticates or denies requests.
+    package let hasProtections: Bool
+    private let prefilter: SpellingPrefilter
 
     package init(groups: [CompiledRouteGroup], groupIndicesByBucket: [[Int]] = [], hasPathKeyedLimit: Bool) {
         (self.groups, self.groupIndicesByHostBucket, self.hasPathKeyedLimit) = (
@@ -31,6 +34,9 @@ package final class Router: Sendable {
         self.maxInspectedBodySize = groups.map(\.maxInspectedBodySize).max() ?? 0
         self.dependsOnPath = hasPathKeyedLimit || groups.contains { $0.dependsOnPath }
         self.catchAllTarget = self.dependsOnPath ? nil : groups[0].catchAllTarget
+        let indexes: [ProtectionIndex] = groups.compactMap(\.protections)
+        self.hasProtections = indexes.contains { !$0.protectedRoutes.routes.isEmpty }
+        self.prefilter = indexes.reduce(into: SpellingPrefilter()) { $0.add($1.prefilter) }
     }
 
     /// Creates a router with the same tables, so that an event loop does not share the reference count with others.
@@ -42,6 +48,7 @@ package final class Router: Sendable {
         self.dependsOnPath = other.dependsOnPath
         self.hasPathKeyedLimit = other.hasPathKeyedLimit
         self.maxInspectedBodySize = other.maxInspectedBodySize
+        (self.hasProtections, self.prefilter) = (other.hasProtections, other.prefilter)
     }
 
     /// Creates a router from a plain list of routes, with the default response settings instead of a listener's.
@@ -59,14 +66,35 @@ package final class Router: Sendable {
         self.groups[Int(groupIndex)].actions[Int(index)]
     }
 
+    package func route(at position: RouteTablePosition) -> Route {
+        self.groups[position.groupIndex].routes[position.indexInGroup]
+    }
+
+    /// Returns the indices of the groups that may have routes for a request, in matching order.
+    func groupIndices(for request: RequestView) -> [Int] {
+        let buckets: [[Int]] = self.groupIndicesByHostBucket
+        guard !buckets.isEmpty else { return [0] }
+        let host: UnsafeRawBufferPointer = request.parser.request.host.slice(of: request.headBytes)
+        return [0] + buckets[DynamicRouteGroup.bucketIndex(ofHost: host)]
+            + buckets[DynamicRouteGroup.wildcardBucketIndex]
+    }
+
+    /// Whether another route than the one at `position` may protect one of the aliases.
+    package func mayProtect(_ aliases: [PathAlias], from position: RouteTablePosition) -> Bool {
+        aliases.contains { self.mayHide(position) || $0.path.withUnsafeBytes(self.prefilter.hasInitial) }
+    }
+
+    private func mayHide(_ position: RouteTablePosition) -> Bool {
+        self.groups[position.groupIndex].protections?.mayHide[position.indexInGroup] == true
+    }
+
     /// Returns the target, such as a pool, of the first route that matches a request.
     package func target(
         for request: RequestView,
         body: RequestBodyView,
-        budget: RuleMatchingCPUBudget = RuleMatchingCPUBudget(),
-        skipsHostInPath: Bool = false
+        budget: RuleMatchingCPUBudget = RuleMatchingCPUBudget()
     ) -> RouteTarget {
-        self.findRoute(for: request, body: body, budget: budget, skipsHostInPath: skipsHostInPath).target
+        self.findRoute(for: request, body: body, budget: budget).target
     }
 
     /// Finds the first route that matches a request.
@@ -96,6 +124,9 @@ package final class Router: Sendable {
             if !self.groupIndicesByHostBucket.isEmpty, found.target == .none {
                 search(DynamicRouteGroup.bucketIndex(ofHost: request.parser.request.host.slice(of: request.headBytes)))
                 search(DynamicRouteGroup.wildcardBucketIndex)
+            }
+            if self.hasProtections, found.isMatch {
+                found.mayBeProtected = self.prefilter.admits(path) || self.mayHide(found.routePosition)
             }
             return budget.isRouteMatchAborted ? RouteMatchResult(target: .ambiguous) : found
         }

@@ -13,21 +13,21 @@ final class LoopFileCache: SocketEventSource {
     }
 
     private static let maxCachedFiles = 64
-    private var cachedResponses: [Key: FileResponse] = [:]
+    private var cachedResponses: [Key: FoundFile] = [:]
 
     /// Looks up a file without blocking on the disk.
     func response(_ query: StaticFileLookup, of fileServer: StaticFileServer, on worker: Worker) throws(StaticFileError)
-        -> FileResponse
+        -> FoundFile
     {
         guard query.isUnconditionalFullGet else { return try fileServer.response(query, mayBlock: false) }
         let key = Key(fileServer: ObjectIdentifier(fileServer), path: query.path, codings: query.acceptEncoding)
         if let known = self.cachedResponses[key] { return known }
-        let response = try fileServer.response(query, mayBlock: false)
-        if case .buffered = response, self.cachedResponses.count < Self.maxCachedFiles {
-            self.cachedResponses[key] = response
+        let file = try fileServer.response(query, mayBlock: false)
+        if case .buffered = file.response, self.cachedResponses.count < Self.maxCachedFiles {
+            self.cachedResponses[key] = file
             if self.cachedResponses.count == 1 { worker.notifyAtIterationEnd(self) }
         }
-        return response
+        return file
     }
 
     override func iterationEnded() { self.cachedResponses.removeAll(keepingCapacity: true) }

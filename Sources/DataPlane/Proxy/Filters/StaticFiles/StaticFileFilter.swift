@@ -28,13 +28,15 @@ final class StaticFileFilter: HTTPFilter {
         let found = Result { () throws(StaticFileError) in
             try worker.filterResources.fileCache.response(lookup, of: self.fileServer, on: worker)
         }
-        guard case .failure(.wouldBlock) = found else { return self.filterResult(of: found, request, context) }
+        guard case .failure(.wouldBlock) = found else {
+            return self.filterResult(of: found, for: lookup, request, context)
+        }
         return .suspend { suspended in
             suspended.startIdleTimeout()
             self.fileServer.diskQueue.run(on: suspended.eventLoop) {
                 Result { () throws(StaticFileError) in try self.fileServer.response(lookup, mayBlock: true) }
             } then: { found in
-                suspended.resume { self.filterResult(of: found ?? .failure(.wouldBlock), $0, $1) }
+                suspended.resume { self.filterResult(of: found ?? .failure(.wouldBlock), for: lookup, $0, $1) }
             }
         }
     }
@@ -56,6 +58,18 @@ final class StaticFileFilter: HTTPFilter {
         }
         lookup.supportsChunkedEncoding = request.parser.request.minorVersion > 0
         return lookup
+    }
+
+    private func filterResult(
+        of found: Result<FoundFile, StaticFileError>,
+        for lookup: StaticFileLookup,
+        _ request: RequestView,
+        _ context: FilterContext
+    ) -> FilterResult {
+        let result: FilterResult = self.filterResult(of: found.map(\.response), request, context)
+        guard context.hasProtectedRoutes, case .success(let file) = found else { return result }
+        let aliases: [PathAlias] = self.fileServer.aliases(of: file, for: lookup)
+        return .checking(aliases, of: request, rewrittenTo: lookup.path, then: result)
     }
 
     private func filterResult(

@@ -8,12 +8,18 @@ final class FilterChain: Sendable {
     let requestFilters: [any HTTPFilter]
     private let responseHeaderFilters: [any HTTPFilter]
     private let queryRedactionFilters: [any HTTPFilter]
+    /// The number of leading filters that limit or authenticate a route's requests.
+    private let accessFilterCount: Int
+    /// Whether the chain was built for one request and has a ``ProtectionMarker``.
+    let hasMarkers: Bool
+
+    var accessFilters: ArraySlice<any HTTPFilter> { self.filters.prefix(self.accessFilterCount) }
 
     /// Creates a chain of the filters that are not nil, or returns nil if there are none.
-    init?(_ candidates: [(any HTTPFilter)?]) {
+    init?(_ candidates: [(any HTTPFilter)?], accessFilterCount: Int = 0, hasMarkers: Bool = false) {
         let filters = candidates.compactMap { $0 }
         guard !filters.isEmpty else { return nil }
-        self.filters = filters
+        (self.filters, self.accessFilterCount, self.hasMarkers) = (filters, accessFilterCount, hasMarkers)
         self.credentialExtractors = filters.filter { $0.phases.contains(.extractCredentials) }
         self.requestFilters = filters.filter { $0.phases.contains(.request) }
         self.responseHeaderFilters = filters.filter { $0.phases.contains(.responseHeaders) }
@@ -22,7 +28,7 @@ final class FilterChain: Sendable {
 
     /// Returns a copy for one event loop, so that loops do not contend for its reference counts.
     func copy() -> FilterChain? {
-        FilterChain(self.filters.map { $0.perLoopCopy() })
+        FilterChain(self.filters.map { $0.perLoopCopy() }, accessFilterCount: self.accessFilterCount)
     }
 
     /// Combines the response header changes of all filters, or returns nil if there are none.

@@ -66,6 +66,8 @@ enum FilterResult {
     ///
     /// No timeout applies unless the closure starts one.
     case suspend((SuspendedRequest) -> Void)
+    /// Apply the protections of other paths to the request's file or script, and then the given decision.
+    indirect case checkAliases([PathAlias], then: FilterResult)
 }
 
 /// The reason a request is rejected instead of forwarded.

@@ -5,6 +5,8 @@ import Routing
 enum RouteFinder {
     enum RoutingResult {
         case route(RouteMatchResult)
+        /// The request has matched a route, and other routes protect its resource.
+        case protectedRoute(RouteMatchResult, [AppliedProtection])
         /// The path must be normalized before routes and the backend see it.
         case needsNormalization(PathNormalization)
     }
@@ -26,13 +28,50 @@ enum RouteFinder {
         {
             // A backend may parse the path `//a/b` as host `a` and path `/b`. Merge the leading slashes if that could
             // bypass another route, or path-based authentication or limits.
-            if router.hasPathBasedAuthOrLimit(found.target)
-                || router.target(for: request, body: body, budget: budget, skipsHostInPath: true) != found.target
-            {
+            guard !router.hasPathBasedAuthOrLimit(found.target) else {
                 return .needsNormalization(.mergeLeadingSlashes)
             }
+            let other = router.findRoute(for: request, body: body, budget: budget, skipsHostInPath: true)
+            guard other.target == found.target else { return .needsNormalization(.mergeLeadingSlashes) }
+            for (match, skipsHost) in [(found, false), (other, true)] where match.mayBeProtected {
+                let result = self.addProtections(
+                    to: match,
+                    for: request,
+                    body,
+                    router,
+                    budget,
+                    skipsHostInPath: skipsHost
+                )
+                guard case .route(let same) = result, same.isMatch else {
+                    return .needsNormalization(.mergeLeadingSlashes)
+                }
+            }
         }
-        return .route(found)
+        return found.mayBeProtected ? self.addProtections(to: found, for: request, body, router, budget) : .route(found)
+    }
+
+    @inline(never)
+    private static func addProtections(
+        to match: RouteMatchResult,
+        for request: RequestView,
+        _ body: RequestBodyView,
+        _ router: Router,
+        _ budget: RuleMatchingCPUBudget,
+        skipsHostInPath: Bool = false
+    ) -> RoutingResult {
+        var search: ProtectionSearch = ProtectionSearch(
+            in: router,
+            for: request,
+            matching: match.routePosition,
+            body: body,
+            budget: budget,
+            skipsHostInPath: skipsHostInPath
+        )
+        return switch search.run() {
+        case .found(let protections): protections.isEmpty ? .route(match) : .protectedRoute(match, protections)
+        case .needsBody: .route(.needsBody)
+        case .aborted: .route(.ambiguous)
+        }
     }
 }
 

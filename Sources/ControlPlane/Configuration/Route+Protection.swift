@@ -1,0 +1,78 @@
+extension Route {
+    /// The way in which a route keeps requests from a resource.
+    package enum Protection: Sendable {
+        case authentication
+        /// A fixed response with a status from 400 to 499.
+        case denial
+        /// A fixed 501 or 503, which imports, labels and Ingresses use in place of rules that Apus cannot apply.
+        case closure
+    }
+
+    package var protection: Protection? {
+        if case .respond(let response) = self.target, self.staticFiles == nil {
+            if (400..<500).contains(response.status) { return .denial }
+            if [501, 503].contains(response.status), !self.match.dependsOnState { return .closure }
+        }
+        return self.authenticates ? .authentication : nil
+    }
+
+    package var authenticates: Bool {
+        if case .open? = self.authentication { false } else { self.authentication != nil }
+    }
+
+    /// Whether the route serves files or a backend's responses, as opposed to fixed responses and redirects.
+    package var servesContent: Bool { self.isProxied || self.staticFiles != nil }
+
+    /// Whether the route serves the requested paths in place of later routes, depending on the node's state.
+    ///
+    /// A maintenance page does not: it is the same for all paths.
+    package var isFallback: Bool {
+        guard self.match.dependsOnState else { return false }
+        if case .whole(let path)? = self.rewrite.path, !path.contains("${") { return false }
+        return self.isProxied || self.staticFiles?.tryPaths.contains { $0.contains(Files.pathVariable) } == true
+    }
+
+    /// Whether both routes serve the same resource for a path.
+    package func hasSameContent(as other: Route) -> Bool {
+        self.target == other.target && self.rewrite.path == other.rewrite.path
+            && (self.isProxied || self.staticFiles?.directory == other.staticFiles?.directory)
+    }
+
+    private var isProxied: Bool { self.localResponseSettingName == nil }
+}
+
+extension Route.Match {
+    /// Whether the conditions accept every request for their hosts.
+    package var acceptsWholeHosts: Bool { self.hasOnlyHostAndPath && self.acceptsAllPaths }
+
+    package var acceptsAllPaths: Bool {
+        switch self.path {
+        case nil, .prefix("/"), .startsWith("/"), .regex(".*"), .regex("/.*"): true
+        default: false
+        }
+    }
+
+    /// Whether the conditions accept every host that the others do.
+    package func coversHosts(of other: Self) -> Bool {
+        self.hosts.isEmpty || !other.hosts.isEmpty && other.hosts.allSatisfy(self.covers(host:))
+    }
+
+    package func covers(host: Route.Host) -> Bool {
+        self.hosts.isEmpty || host.coveringPatterns.contains(where: self.hosts.contains)
+    }
+}
+
+extension Route.Host {
+    /// The pattern itself and every wildcard pattern that covers it.
+    package var coveringPatterns: [Self] {
+        switch self {
+        case .exact(let name), .wildcard(let name):
+            [self] + name.indices.filter { name[$0] == "." }.map { .wildcard(suffix: String(name[$0...].dropFirst())) }
+        }
+    }
+}
+
+extension Listener {
+    /// The authentication of the routes that set none.
+    package var defaultAuthentication: Route.AuthenticationMethod? { self.access.authentication }
+}

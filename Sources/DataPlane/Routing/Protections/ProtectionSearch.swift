@@ -1,0 +1,275 @@
+import ApusConfiguration
+package import HTTPWire
+
+/// A route whose authentication or denial applies to a request that another route has matched.
+package struct AppliedProtection {
+    package enum Reason {
+        /// The route matches the path in another case, or with or without a final slash.
+        case spelling
+        /// The route matches another path of the requested file or script.
+        case alias
+        /// The matched route has taken the request from this later one.
+        case hiddenRoute
+    }
+
+    package let position: RouteTablePosition
+    package let target: RouteTarget
+    package let reason: Reason
+    /// Whether the route responds itself, instead of authenticating the request.
+    package let denies: Bool
+}
+
+/// Finds the routes that protect a request's resource, besides the route that the request has matched.
+///
+/// Must not outlive the request's view.
+package struct ProtectionSearch {
+    package enum Outcome {
+        /// The protections in the order of their routes, each of which the request has to pass.
+        case found([AppliedProtection])
+        case needsBody
+        /// The search exceeded the request's CPU budget.
+        case aborted
+    }
+
+    /// A route, ordered as for matching.
+    private struct Entry: Comparable {
+        let group: CompiledRouteGroup
+        /// The group's position among those that the request's host selects.
+        let rank: Int
+        let index: Int
+
+        var route: Route { self.group.routes[self.index] }
+        var compiled: CompiledRoute { self.group.routeIndex.routes[self.index] }
+        var protection: Route.Protection? { self.group.protections?.protections[self.index] }
+        var mayHide: Bool { self.group.protections?.mayHide[self.index] == true }
+        var path: LenientPath {
+            self.group.protections?.paths[self.index]
+                ?? LenientPath(self.route.match.path, compiled: self.compiled.path, isProtection: false)
+        }
+
+        static func == (one: Self, other: Self) -> Bool { (one.rank, one.index) == (other.rank, other.index) }
+        static func < (one: Self, other: Self) -> Bool { (one.rank, one.index) < (other.rank, other.index) }
+    }
+
+    private let request: RequestView
+    private let body: RequestBodyView
+    private let budget: RuleMatchingCPUBudget
+    private let groups: [CompiledRouteGroup]
+    private let path: LenientPath.Subject
+    private let matched: Entry
+    /// The route that would take the request if the matched one were no fallback; nil if none would.
+    private var regular: Entry?
+    /// Whether a route between the fallback and the regular one accepts the path, but only from other clients.
+    private var hasAllowList: Bool = false
+    private var needsBody: Bool = false
+
+    /// Prepares a search for a request that has matched the route at `position`.
+    package init(
+        in router: Router,
+        for request: RequestView,
+        matching position: RouteTablePosition,
+        body: RequestBodyView,
+        budget: RuleMatchingCPUBudget,
+        skipsHostInPath: Bool = false
+    ) {
+        let indices: [Int] = router.groupIndices(for: request)
+        (self.request, self.body, self.budget) = (request, body, budget)
+        self.groups = indices.map { router.groups[$0] }
+        self.path = LenientPath.Subject(
+            RequestPath.normalized(skipsHostInPath ? RequestPath.strippingAuthority(request.path) : request.path)
+        )
+        self.matched = Entry(
+            group: router.groups[position.groupIndex],
+            rank: indices.firstIndex(of: position.groupIndex) ?? indices.count,
+            index: position.indexInGroup
+        )
+        self.regular = self.matched
+        if self.matched.mayHide, self.matched.route.isFallback { self.findRegularRoute() }
+    }
+
+    /// Searches for other spellings of the request's path, and for hidden routes.
+    package mutating func run() -> Outcome {
+        let found: [AppliedProtection] = self.matched.route.servesContent ? self.protections(of: nil) : []
+        return self.budget.isRouteMatchAborted ? .aborted : self.needsBody ? .needsBody : .found(found)
+    }
+
+    /// Searches for other paths of the request's file or script.
+    ///
+    /// The request can no longer wait for its body, so a protection's body condition counts as met.
+    package mutating func run(for aliases: [PathAlias]) -> Outcome {
+        let found: [AppliedProtection] = aliases.flatMap { self.protections(of: $0) }
+        return self.budget.isRouteMatchAborted ? .aborted : .found(found)
+    }
+
+    // MARK: Rules
+
+    private mutating func protections(of alias: PathAlias?) -> [AppliedProtection] {
+        let subject: LenientPath.Subject = alias.map { LenientPath.Subject($0.path) } ?? self.path
+        var found: [AppliedProtection] = []
+        var others: [Entry]?
+        for entry in self.candidates(for: subject.indexKey, in: \.protections?.protectedRoutes) {
+            guard entry != self.matched, self.isInScope(entry, alias: alias),
+                let distance = self.distance(of: entry, to: subject),
+                self.isInEffect(entry, alias: alias, subject: subject), self.meetsConditions(of: entry) != false
+            else { continue }
+            let denies: Bool = entry.protection != .authentication
+            if denies, let part = alias?.routePart, self.distance(of: entry, to: LenientPath.Subject(part)) != nil {
+                continue
+            }
+            others = others ?? self.candidates(for: subject.indexKey, in: \.protections?.allRoutes)
+            let isExempt: Bool = (others ?? []).prefix { $0 < entry }.contains {
+                self.isException($0, to: entry, for: subject, within: min(distance, .letterCase))
+            }
+            if isExempt { continue }
+            found.append(
+                AppliedProtection(
+                    position: entry.compiled.routePosition,
+                    target: entry.compiled.target,
+                    reason: alias != nil ? .alias : entry < self.matched ? .spelling : .hiddenRoute,
+                    denies: denies
+                )
+            )
+            if denies { break }
+        }
+        return found
+    }
+
+    /// Rules out most protections by their position alone.
+    private func isInScope(_ entry: Entry, alias: PathAlias?) -> Bool {
+        if entry < self.matched { return !entry.route.match.acceptsAllPaths }
+        return entry.protection != .closure && (self.matched.mayHide || alias?.frontController != nil)
+    }
+
+    /// Whether the order of the routes lets a protection apply; an earlier route is otherwise an exception to it.
+    private mutating func isInEffect(_ entry: Entry, alias: PathAlias?, subject: LenientPath.Subject) -> Bool {
+        if entry < self.matched { return true }
+        if self.regular != self.matched {
+            let (route, fallback): (Route, Route) = (entry.route, self.matched.route)
+            let isFinalDenial: Bool = entry.protection == .denial && !self.hasAllowList
+            if isFinalDenial, route.match.acceptsWholeHosts, route.match.coversHosts(of: fallback.match) {
+                return false
+            }
+            if fallback.isPublicFallback,
+                entry.protection == .authentication || isFinalDenial && self.covers(entry, self.matched)
+            {
+                return false
+            }
+            if self.regular.map({ entry <= $0 }) ?? true { return true }
+        }
+        guard let regular = self.regular, self.haveSameOwner(regular, entry) else { return false }
+        // A route for all of `/index.php/…` is no exception for each page of the application.
+        if let script = alias?.frontController, self.distance(of: entry, to: self.path) == nil,
+            self.distance(of: regular, to: LenientPath.Subject(script + [LenientPath.slash])) == .exact
+        {
+            return true
+        }
+        guard regular.mayHide, regular.path.covers(entry.path, self.context(for: regular)) else { return false }
+        if self.hides(regular, entry) { return true }
+        // A variant of a route that hides the protection, such as its canary, is no exception either.
+        let path: Route.Path? = regular.route.match.path
+        return self.candidates(for: subject.path, in: \.routeIndex).contains {
+            regular < $0 && $0 < entry && $0.mayHide && $0.route.match.path == path && self.hides($0, entry)
+        }
+    }
+
+    /// Whether a route leaves no request to a later one, at least on the request's host.
+    private func hides(_ earlier: Entry, _ later: Entry) -> Bool {
+        let (own, other): (Route.Match, Route.Match) = (earlier.route.match, later.route.match)
+        guard !earlier.route.mayFallThrough, self.covers(earlier, later) else { return false }
+        if other.acceptsWholeHosts { return own.coversHosts(of: other) && !other.coversHosts(of: own) }
+        return own.coversHosts(of: other)
+            || other.hosts.contains(where: own.covers(host:)) && !self.covers(later, earlier)
+    }
+
+    /// Whether an earlier route takes a path out of a protection, as `/admin/login` does before `/admin`.
+    private mutating func isException(
+        _ entry: Entry,
+        to protection: Entry,
+        for subject: LenientPath.Subject,
+        within maxDistance: LenientPath.Distance
+    ) -> Bool {
+        guard let distance = self.distance(of: entry, to: subject), distance <= maxDistance else { return false }
+        let route: Route = entry.route
+        // A route that serves something else does not make the matched route's resource public.
+        guard route.servesContent, !route.match.dependsOnState,
+            self.matched < entry || route.hasSameContent(as: self.matched.route)
+        else { return false }
+        let context: RouteMatchContext = self.context(for: entry)
+        if entry.path.covers(protection.path, ignoringCase: true, context) {
+            // For the same paths, an exception needs a condition of its own, such as the client's address.
+            let (own, other): (Route.Match, Route.Match) = (route.match, protection.route.match)
+            guard protection.path.covers(entry.path, context),
+                !own.coversIgnoringHostAndPath(other) || !own.coversHosts(of: other)
+            else { return false }
+        }
+        return self.meetsConditions(of: entry) == true
+    }
+
+    private mutating func findRegularRoute() {
+        self.regular = nil
+        for entry in self.candidates(for: self.path.path, in: \.routeIndex) where self.matched < entry {
+            guard self.path.path.withUnsafeBytes({ entry.compiled.path.matches($0, of: self.context(for: entry)) })
+            else { continue }
+            let route: Route = entry.route
+            guard !route.match.dependsOnState, route.servesContent || entry.protection == .denial else { continue }
+            if self.meetsConditions(of: entry) == true { return self.regular = entry }
+            self.hasAllowList = self.hasAllowList || route.servesContent
+        }
+    }
+
+    // MARK: Comparing routes
+
+    /// Whether a route accepts every request that another does, apart from its host.
+    private func covers(_ wider: Entry, _ narrower: Entry) -> Bool {
+        wider.route.match.coversIgnoringHostAndPath(narrower.route.match)
+            && wider.path.covers(narrower.path, self.context(for: wider))
+    }
+
+    /// Whether both routes come from the configuration file, or from one container or Kubernetes object.
+    ///
+    /// A tenant's later route must not reject or see the requests of another's.
+    private func haveSameOwner(_ one: Entry, _ other: Entry) -> Bool {
+        one.rank == 0 || other.rank == 0
+            ? one.rank == other.rank : one.route.source.displayText == other.route.source.displayText
+    }
+
+    // MARK: Matching
+
+    private func candidates(for key: [UInt8], in table: (CompiledRouteGroup) -> RouteIndex?) -> [Entry] {
+        let host: UnsafeRawBufferPointer = self.request.parser.request.host.slice(of: self.request.headBytes)
+        var entries: [Entry] = []
+        for (rank, group) in self.groups.enumerated() {
+            key.withUnsafeBytes { key in
+                table(group)?.forEachCandidate(host: host, path: key) {
+                    entries.append(Entry(group: group, rank: rank, index: $0.routePosition.indexInGroup))
+                }
+            }
+        }
+        return entries
+    }
+
+    private func distance(of entry: Entry, to subject: LenientPath.Subject) -> LenientPath.Distance? {
+        entry.path.distance(to: subject, self.context(for: entry, readsAttributes: false))
+    }
+
+    /// Whether the request meets a route's conditions besides host and path; nil if that depends on the unread body.
+    private mutating func meetsConditions(of entry: Entry) -> Bool? {
+        let context: RouteMatchContext = self.context(for: entry, readsAttributes: true)
+        guard entry.compiled.firstFailedConditionAfterPath(context) == nil,
+            let result = entry.compiled.matchBody(context)
+        else { return false }
+        if result.isMatch { return true }
+        self.needsBody = true
+        return nil
+    }
+
+    private func context(for entry: Entry, readsAttributes: Bool = false) -> RouteMatchContext {
+        RouteMatchContext(
+            self.request,
+            path: self.request.path,
+            body: self.body,
+            budget: self.budget,
+            attributes: readsAttributes ? entry.group.attributes : .none
+        )
+    }
+}
