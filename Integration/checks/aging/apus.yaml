@@ -40,6 +40,7 @@ listeners:
       - {match: {path: /socket}, pool: sockets}
       - {match: {path: /tunnel}, pool: silent}
       - {match: {path_prefix: /upload, body: {json_pointer: /kind, equals: secret, limit: 4KiB}}, respond: {status: 403}}
+      - {match: {path_prefix: /upload/spooled, body: {regex: "no upload has this text"}}, respond: {status: 403}}
       - match: {path: /fields}
         request_headers: {set: {x-request-id: "$${request_id}", x-tenant: "$${map:tenant}"}}
         mirror: {pool: web}

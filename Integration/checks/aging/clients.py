@@ -47,12 +47,14 @@ def transfer(deployment, node, slow_seconds):
         return launch("curl", "--silent", "--show-error", "--fail", "--max-time", seconds, "--output", "/dev/null", *tls, *arguments)
 
     targets = [[f"{plain}/medium"], [f"{stream}/medium"], [f"{secure}/medium"], ["--upload-file", file, f"{plain}/upload/aborted"]]
+    targets.append(["--upload-file", work / "www/oversized", f"{plain}/upload/spooled-aborted"])
     aborting = [curl("--limit-rate", "64K", *target, seconds=slow_seconds) for target in targets]
     slow = curl("--limit-rate", int(file.stat().st_size / slow_seconds), f"{plain}/medium")
     transfers = {
         "large downloads": [f"{plain}/medium"],
         "uploads": ["--upload-file", file, f"{plain}/upload/sized"],
         "chunked uploads": ["--header", "Transfer-Encoding: chunked", "--upload-file", file, f"{plain}/upload/chunked"],
+        "uploads that continue on disk": ["--upload-file", work / "www/oversized", f"{plain}/upload/spooled"],
         "HTTP/2 uploads": ["--http2", "--upload-file", file, f"{secure}/upload/http2"],
         "full and resumed TLS handshakes": ["--http1.1", "--header", "Connection: close", f"{secure}/tiny?[1-3]"],
         "TCP streams": [f"{stream}/medium"],

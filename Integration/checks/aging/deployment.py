@@ -52,6 +52,7 @@ class Deployment:
         www = self.work / "www"
         (www / "upload").mkdir(parents=True)
         (www / "medium").write_bytes(os.urandom(4 << 20))
+        (www / "oversized").write_bytes(bytes(17 << 20))
         (www / "slow").write_bytes(os.urandom(100_000))
         for name in "page.txt", "static.txt":
             (www / name).write_text("A swift stays in the air for ten months.\n" * 50)

@@ -13,6 +13,7 @@ listeners:
       - {match: {path_prefix: /buffered}, pool: buffered}
       - {match: {path_prefix: /fastcgi}, pool: fastcgi, limits: {body_size: 1GiB}}
       - {match: {path_prefix: /routed, body: {regex: "!", limit: 1MiB}}, pool: down}
+      - {match: {path_prefix: /scanned, body: {regex: "![0-9]"}}, pool: down}
       - {match: {path_prefix: /limited}, pool: h1, limits: {body_size: 1KiB}}
       - {match: {path_prefix: /private}, pool: h1, basic_auth: {users: {ann: "{PLAIN}secret"}}}
       - {match: {path_prefix: /authorized}, pool: h1, forward_auth: {pool: h1, path: /auth/deny}}

@@ -68,6 +68,7 @@ TRANSFERS = [
     Transfer("buffered upload", "/buffered", "client", holds=True),
     Transfer("upload to FastCGI", "/fastcgi", "client", holds=True),
     Transfer("upload that is routed by its body", "/routed", "client", holds=True),
+    Transfer("upload that is searched without a limit", "/scanned", "client", holds=True),
     Transfer("mirrored upload", "/mirrored", "client", holds=True),
     Transfer("upload that is too large to retry", "/retried", "client", 503, attempts=(503,)),
     Transfer("upload that an HTTP/2 backend refuses once", "/h2", "client", attempts=(REFUSED, 200), holds=True, divisor=32),

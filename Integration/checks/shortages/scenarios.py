@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import select
+import shutil
 import signal
 import socket
 import ssl
@@ -199,6 +200,56 @@ def hung_log_disk() -> None:
     check("a reload moves the log away", (reload(node, log=log("moved.log")), is_logged("moved.log")), (200, True))
     node.process.terminate()
     check("the node stops", node.process.wait(PATIENCE), 0)
+
+
+def start_buffering(**listener: object) -> Node:
+    settings = {"name": "a", "threads": 2, "state_directory": str(WORK / "a"), "max_memory": "256MiB"}
+    routes = [{"match": {"path": "/file"}, "files": str(WORK)}, {"pool": "web"}]
+    pools = {"web": POOLS["web"] | {"request_buffering": True}}
+    return start("a", node=settings, pools=pools, listeners={"web": {"address": ANY, "routes": routes} | listener})
+
+
+def upload(address: tuple[str, int], mebibytes: int) -> int:
+    connection = http.client.HTTPConnection(*address, timeout=PATIENCE)
+    connection.request("POST", "/web", (bytes(1 << 20) for _ in range(mebibytes)))
+    return connection.getresponse().status
+
+
+def full_upload_disk() -> None:
+    node = start_buffering()
+    address, state = node.address("web"), WORK / "a"
+
+    def peak() -> int:
+        return int(Path(f"/proc/{node.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) >> 10
+
+    before = peak()
+    check("an upload larger than max_memory passes in little memory", (upload(address, 300), peak() - before < 48), (200, True))
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "small", state], check=True)
+    check("one client cannot take all the space", (upload(address, 40), has_logged("its client's share")), (503, True))
+    check("its file is freed", until("free space", lambda: shutil.disk_usage(state).used < 1 << 20))
+    check("an upload within its share passes", upload(address, 20), 200)
+    until("free space", lambda: shutil.disk_usage(state).used < 1 << 20)
+    (state / "ballast").write_bytes(bytes(58 << 20))
+    check("a full disk rejects only large uploads", [upload(address, size) for size in (20, 10)], [503, 200])
+    status, body = drain(node)
+    check("the reserve remains for state", (status, body.get("not_kept")), (200, None))
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "ro", "unwritable", state], check=True)
+    node.ask("PUT", "/v1/pools/web/backends/one", '{"drain": false}')
+    check("without a writable disk, memory is the limit", [upload(address, size) for size in (20, 40)], [200, 503])
+
+
+def hung_upload_disk() -> None:
+    (WORK / "file").write_text("text")
+    (WORK / "disk").mkdir()
+    address = start_buffering(timeouts={"body": "2s"}).address("web")
+    disk = subprocess.Popen(["/usr/bin/python3", Path(__file__).with_name("disk.py"), WORK / "disk"], stdout=sys.stderr)
+    atexit.register(disk.kill)
+    until("the mount", (WORK / "disk").is_mount)
+    subprocess.run(["mount", "--bind", WORK / "disk", WORK / "a"], check=True)
+    disk.send_signal(signal.SIGSTOP)
+    check("uploads that wait for a hung disk get 503", {upload(address, 20) for _ in range(5)}, {503})
+    check("the cause is logged", has_logged("waiting for the disk"))
+    check("files and smaller uploads still pass", (get(address, "/file"), upload(address, 10)), (200, 200))
 
 
 def member_disk():
