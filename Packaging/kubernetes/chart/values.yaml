@@ -54,6 +54,7 @@ gateways:
 
 # With a volume per pod, operator overrides and ACME certificates survive a restart of all pods.
 # Without volumes, they last only while at least one pod is running.
+# Buffered uploads above 16 MiB use the volume too; one client may fill half of it.
 storage:
   enabled: true
   size: 1Gi

@@ -60,7 +60,7 @@ extension NginxImporter {
         case "client_header_buffer_size" where size > 32 << 10: return "set limits.header_size for the listener"
         case "proxy_buffer_size", "grpc_buffer_size":
             return size > 64 << 10 ? "Apus replaces a response with over 64KiB of headers with 502" : nil
-        case "client_body_in_file_only" where first == "on": return "Apus does not store request bodies"
+        case "client_body_in_file_only" where first == "on": return "Apus keeps no files of request bodies"
         case "ssl_session_cache" where first == "off": return "Apus resumes TLS sessions"
         case "server_tokens" where first.contains(where: \.isLetter) && !["on", "off", "build"].contains(first):
             return "to send a Server header, set response_headers"
