@@ -68,6 +68,25 @@ import Testing
         }
     }
 
+    @Test func a_resumable_permit_delays_bytes_until_it_is_valid() async throws {
+        try await RecordedConnection.run { pair in
+            try await pair.serve([
+                { connection in
+                    var checks = 0
+                    let isValid = {
+                        checks += 1
+                        return checks > 3
+                    }
+                    connection.requirePermit(WritePermit(isValid: isValid, isResumable: { true }))
+                    connection.send(ByteBuffer(string: "first"))
+                    #expect(connection.queuedBytes == 5 && connection.failure == nil)
+                    connection.send(ByteBuffer(string: "second"))
+                }
+            ])
+            #expect(pair.peerReceive(11) == Array("firstsecond".utf8))
+        }
+    }
+
     @Test func a_slow_event_flushes_the_batch() async throws {
         try await RecordedConnection.run { pair in
             try await pair.serve([

@@ -76,7 +76,7 @@ extension SocketConnection {
     ///
     /// Returns the accepted byte count if the rest must be queued, otherwise nil.
     private func sendReturningPartialCount(_ bytes: UnsafeRawBufferPointer) -> Int? {
-        guard self.permit == nil || self.checkPermit() else { return nil }
+        guard self.permit == nil || self.checkPermit() else { return self.socket >= 0 ? 0 : nil }
         self.limitSendBuffer(before: bytes.count)
         let sent = Glibc.send(self.socket, bytes.baseAddress, bytes.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
         guard sent < bytes.count else { return nil }
@@ -87,13 +87,28 @@ extension SocketConnection {
         return max(0, sent)
     }
 
-    /// Returns whether the permit is valid, and resets the connection otherwise.
+    /// Returns whether the permit is valid, and otherwise suspends the output or resets the connection.
     @inline(never)
     func checkPermit() -> Bool {
-        guard self.permit?.isValid() == false else { return true }
-        self.failure = self.failure ?? WritePermit.Denied()
-        self.reset()
+        guard let permit = self.permit, !permit.isValid() else { return true }
+        if permit.isResumable() {
+            self.awaitRenewal(of: permit)
+        } else {
+            self.failure = self.failure ?? WritePermit.Denied()
+            self.reset()
+        }
         return false
+    }
+
+    /// Treats the send buffer as full, and tries again shortly.
+    private func awaitRenewal(of permit: WritePermit) {
+        self.output.isSendBufferFull = true
+        self.checkHighWatermark()
+        guard !exchange(&permit.isAwaited, with: true) else { return }
+        self.loop.scheduleTask(in: .milliseconds(100)) {
+            self.permit?.isAwaited = false
+            if self.socket >= 0 { self.socketBecameWritable() }
+        }
     }
 
     private func queueUnsentBytes(_ unsentBytes: ByteBuffer) {

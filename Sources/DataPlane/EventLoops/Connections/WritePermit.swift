@@ -4,6 +4,12 @@ package final class WritePermit {
     package struct Denied: Error {}
 
     let isValid: () -> Bool
+    /// Whether the connection keeps its bytes while the permit is invalid, instead of resetting itself.
+    let isResumable: () -> Bool
+    /// Whether the connection has a timer for its next attempt.
+    var isAwaited: Bool = false
 
-    package init(isValid: @escaping () -> Bool) { self.isValid = isValid }
+    package init(isValid: @escaping () -> Bool, isResumable: @escaping () -> Bool = { false }) {
+        (self.isValid, self.isResumable) = (isValid, isResumable)
+    }
 }
