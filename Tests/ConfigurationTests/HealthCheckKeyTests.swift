@@ -27,6 +27,15 @@ import Testing
         }
     }
 
+    @Test(arguments: ["true", "{failback: true}", "{quorum: off}"], ["tcp", "udp", "http"])
+    func witnessesAreTheDefaultOfTCPPools(setting: String, kind: String) throws {
+        let yaml = """
+            listeners: {front: {address: "127.0.0.1:80", protocol: \(kind), pool: db}}
+            pools: {db: {single_active: \(setting), health_check: {}, backends: ["10.0.0.1:1"]}}
+            """
+        #expect(try load(yaml).pools[0].singleActive?.usesWitnesses == (kind == "tcp" && !setting.contains("quorum")))
+    }
+
     @Test(arguments: [
         ("strict_health: true", "requires 'health_check'"),
         ("single_active: true, panic_threshold: 50", "uses unhealthy backends"),

@@ -137,8 +137,13 @@ package struct Pool: Sendable, Equatable {
     package struct SingleActive: Sendable, Equatable {
         /// Whether traffic returns to a preferred backend when it recovers.
         package var failsBack: Bool
-        /// The number of hosts that must confirm the choice before a node forwards; nil, the default, needs none.
+        /// The number of hosts that must confirm the choice before a node forwards; nil by default and for `off`.
         package var quorum: Int?
+        var isQuorumOff: Bool = false
+        var isUsedByTCPListener: Bool = false
+
+        /// Whether a node forwards only while enough hosts or servers respond to it.
+        package var usesWitnesses: Bool { quorum == nil && !isQuorumOff && isUsedByTCPListener }
     }
 
     /// How a node with a zone uses the backends of other zones.

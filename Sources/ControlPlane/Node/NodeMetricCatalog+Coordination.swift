@@ -44,7 +44,7 @@ extension NodeMetricCatalog {
         let quorum: MetricDefinition<PoolReport> = .gauge(
             "apus_pool_quorum_lost",
             "1 while the node rejects clients because it has no quorum."
-        ) { $0.active?.quorum.map { $0 == ActiveBackendReport.Quorum.lost.rawValue ? 1 : 0 } }
+        ) { $0.active.map { $0.quorum == ActiveBackendReport.Quorum.lost.rawValue ? 1 : 0 } }
         return MetricFamily.makeFamilies([choice], chosen) + MetricFamily.makeFamilies([disagreements, quorum], pools)
     }
 }

@@ -17,7 +17,7 @@ package struct ActiveBackendReport: Sendable, Equatable, Codable {
     package var isSwitching: Bool = false
     /// Why members may not be using the backend, by member name.
     package var disagreements: [String: String] = [:]
-    /// The raw value of a ``Quorum``, or nil if the pool has no such setting.
+    /// The raw value of a ``Quorum``, which without that setting is nil or `lost`.
     package var quorum: String?
     /// The members that currently report no such `single_active` pool; not part of the JSON.
     package var nonparticipants: [String] = []

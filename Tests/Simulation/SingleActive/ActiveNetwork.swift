@@ -18,6 +18,15 @@ struct ActiveNetwork {
         var signature: UInt64 = 0
         var backends = servers.map { ActiveTarget(name: $0, server: $0) }
         var quorum: Int?
+        /// Whether the pool has the default rule, rather than a quorum or `quorum: off`.
+        var usesWitnesses = false
+        /// Whether the node sends the reports of 0.6.0.
+        var isOutdated = false
+        var hasLeft = false
+        var storedHosts: ActiveHosts?
+        /// The names of the members that gossip has not listed since the node's start.
+        var unknown: Set<String> = []
+        var checkers: [String: SimulatedChecker] = [:]
         /// The servers that the node cannot reach.
         var blocked: Set<String> = []
         /// The members that gossip lists, and the ticks until it gives up on each.
@@ -45,6 +54,14 @@ struct ActiveNetwork {
     var random: FastRandomGenerator
     var nodes: [Node]
     var states: [String: BackendState] = ["a": .up, "b": .up, "c": .up]
+    /// The servers that respond to no node.
+    var dead: Set<String> = []
+    /// The timing of health checks, or nil if one check within a second finds a server's state.
+    var checkTiming: SimulatedChecker.Timing?
+    /// The ticks after which gossip declares a silent member dead.
+    var gossipTimeout = 50
+    /// Whether one in five requests or responses is lost.
+    var isLossy = true
     var failsBack = false
     var drainTime = Duration.seconds(2)
     /// The pairs of nodes of which the first cannot connect to the second, although gossip shows both alive.
@@ -71,12 +88,28 @@ struct ActiveNetwork {
     /// The servers to which each node can write, even if it is paused and resumes right now.
     var writers: [String] { nodes.map { $0.sessions.filter { $1.isValid(now: now) }.keys.sorted().joined() } }
 
+    /// The servers that can receive writes from each node.
+    var reachedWriters: [String] {
+        zip(nodes, writers).map { node, servers in
+            servers.filter { !node.blocked.contains("\($0)") && !dead.contains("\($0)") }
+        }
+    }
+
+    /// Starts a node on a new host, with the settings of the last node and an empty disk.
+    mutating func addHost() {
+        let (last, host) = (nodes[nodes.count - 1], "h\(nodes.count)")
+        var node = Node(id: .init(name: "n\(nodes.count)", epoch: UInt64(tick)), host: host, machine: .init(host: host))
+        (node.quorum, node.usesWitnesses) = (last.quorum, last.usesWitnesses)
+        nodes.append(node)
+    }
+
     mutating func stop(_ index: Int) { (nodes[index].isRunning, nodes[index].sessions) = (false, [:]) }
 
     mutating func restart(_ index: Int) {
         var node = nodes[index]
         (node.id.epoch, node.machine) = (UInt64(tick), ActiveStateMachine(host: node.host))
         (node.isRunning, node.isPaused, node.members, node.sessions) = (true, false, [:], [:])
+        (node.hasLeft, node.checkers) = (false, [:])
         nodes[index] = node
     }
 
@@ -114,11 +147,13 @@ struct ActiveNetwork {
         for (offset, other) in nodes.enumerated() where other.isAwake && other.side == node.side {
             guard isStarting || (tick + index + 3 * offset).isMultiple(of: 7) else { continue }
             node.members = node.members.filter { $0.key.name != other.id.name }
-            node.members[other.id] = 50
+            node.members[other.id] = gossipTimeout
+            node.unknown.remove(other.id.name)
         }
         node.members = node.members.mapValues { $0 - 1 }
-        let others = node.members.filter { $0.value > 0 && $0.key != node.id }.keys
-        let hosts = Dictionary(uniqueKeysWithValues: nodes.map { ($0.id.name, $0.host) })
+        let listed = nodes.filter { !$0.hasLeft && !node.unknown.contains($0.id.name) }
+        let hosts = Dictionary(uniqueKeysWithValues: listed.map { ($0.id.name, $0.host) })
+        let others = node.members.filter { $0.value > 0 && $0.key != node.id && hosts[$0.key.name] != nil }.keys
         node.machine.setMembers(local: node.id, others: Set(others), hosts: hosts, now: now)
         if !nodes.contains(where: { $0.host == node.host && $0.isRunning && $0.machine.votingSince != nil }) {
             node.machine.votingSince = now
@@ -131,6 +166,7 @@ struct ActiveNetwork {
         }
         let status = node.status
         node.stored = [status.choice, node.stored].compactMap(\.self).max()
+        if node.pool != nil { node.storedHosts = status.hosts }
         if status.gate.phase == .open, let target = status.gate.target, input.votes.contains(.init(target, .up)) {
             node.sessions[target.server ?? ""] = status.gate.lease
         }
@@ -141,10 +177,20 @@ struct ActiveNetwork {
         for backend in node.backends {
             let server = backend.server ?? ""
             if isStarting { node.states[server] = .unchecked }
-            guard random.nextIntBelow(4) == 0 || tick.isMultiple(of: 10) else { continue }
-            node.states[server] = node.blocked.contains(server) ? .down : states[server]
+            let responds = !node.blocked.contains(server) && !dead.contains(server)
+            var checker = node.checkers[server] ?? SimulatedChecker()
+            defer { node.checkers[server] = checker }
+            let isDue = node.status.dueChecks.contains(backend.name)
+            guard let didRespond = checker.step(checkTiming, tick: tick, responds: responds, isDue: isDue, &random)
+            else { continue }
+            let result = didRespond ? states[server] : .down
+            checker.failures = result == .down ? checker.failures + 1 : 0
+            checker.latest = .init(endedAt: now, didRespond: didRespond)
+            if result != .down || checker.failures >= checkTiming?.threshold ?? 1 || node.states[server] == .unchecked {
+                node.states[server] = result
+            }
             let (passes, failures) = node.checks[backend.name] ?? (0, 0)
-            node.checks[backend.name] = node.states[server] == .down ? (passes, failures + 1) : (passes + 1, failures)
+            node.checks[backend.name] = result == .down ? (passes, failures + 1) : (passes + 1, failures)
         }
     }
 
@@ -162,6 +208,15 @@ struct ActiveNetwork {
         (input.stored, input.checks, input.quorum, input.signature) = (
             node.stored, node.checks, node.quorum, node.signature
         )
+        input.storedHosts = node.storedHosts
+        if node.usesWitnesses, !node.isOutdated {
+            let servers = votes.map(\.target).filter { states[$0.server ?? ""] != .draining }
+            input.witnesses = .init(
+                checks: Dictionary(servers.map { ($0.name, node.checkers[$0.server ?? ""]?.latest) }) { $1 },
+                interval: .milliseconds(100 * (checkTiming?.interval ?? 10)),
+                timeout: .milliseconds(100 * (checkTiming?.timeout ?? 10))
+            )
+        }
         let gate = node.status.gate
         guard gate.target != nil else { return input }
         let kept = node.sessions.filter { $0.key == gate.target?.server && gate.phase != .fenced }
@@ -172,6 +227,10 @@ struct ActiveNetwork {
 
     private mutating func deliver(_ message: Message) {
         func transmit(_ report: ActiveReport) -> ActiveReport {
+            var report = report
+            if nodes.contains(where: { $0.id == report.sender && $0.isOutdated }) {
+                for index in report.entries.indices { report.entries[index].hosts = ActiveHosts() }
+            }
             // Coding every report would take most of the time.
             guard tick.isMultiple(of: 8) else { return report }
             return BinaryPacker.decode(ActiveReport.self, in: BinaryPacker.encode(report)) ?? ActiveReport()
@@ -185,7 +244,7 @@ struct ActiveNetwork {
             return nodes[sender].machine.requestEnded(request, response: message.response, now: time)
         }
         let link = [sender, receiver]
-        let isLost = lossyLinks.remove(link) == nil && random.nextIntBelow(5) == 0
+        let isLost = isLossy && lossyLinks.remove(link) == nil && random.nextIntBelow(5) == 0
         if isLost { lossyLinks.insert(link) }
         var reply = Message(due: tick + 10, request: request, isResponse: true)
         let isConnected =

@@ -13,11 +13,13 @@ struct ActiveSimulation {
     private(set) var trace: [String] = []
 
     /// Creates up to five hosts, or three hosts with two instances each for a quorum.
-    init(seed: UInt64, hasQuorum: Bool) {
+    init(seed: UInt64, rule: QuorumSetting) {
+        let hasQuorum = rule == .majority
         let hosts = hasQuorum ? [0, 0, 1, 1, 2, 2] : Array(0...Int(seed % 5))
         (network, self.hasQuorum) = (ActiveNetwork(hosts: hosts, quorum: hasQuorum ? 2 : nil, seed: seed), hasQuorum)
         network.failsBack = below(3) == 0
         for index in hosts.indices { network.nodes[index].skew = UInt64(below(100_000)) }
+        for index in hosts.indices { network.nodes[index].usesWitnesses = rule == .unset }
     }
 
     mutating func run() throws(Violation) {

@@ -7,11 +7,11 @@ import Testing
 struct ActiveSimulationTests {
     @Test(
         "nodes use one backend at a time, and keep it until it fails, is drained or is removed",
-        arguments: [false, true]
+        arguments: QuorumSetting.allCases
     )
-    func generated(hasQuorum: Bool) async {
-        for seed in SeedRunner.seeds(usually: hasQuorum ? 2 : 5).prefix(500) {
-            var simulation = ActiveSimulation(seed: seed, hasQuorum: hasQuorum)
+    func generated(rule: QuorumSetting) async {
+        for seed in SeedRunner.seeds(usually: rule == .majority ? 2 : 5).prefix(500) {
+            var simulation = ActiveSimulation(seed: seed, rule: rule)
             do {
                 try simulation.run()
             } catch {

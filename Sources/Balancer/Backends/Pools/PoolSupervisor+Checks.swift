@@ -179,6 +179,7 @@ extension PoolSupervisor {
         self.backends[backend].healthCheckEnded(timeoutPhase: checker.lastTimeoutPhase, now: now)
         self.backends[backend].didFailCheckQuickly = outcome.failure != nil && outcome.failure != .timeout
         self.backends[backend].didRejectCheck = checker.wasRejected
+        self.recordWitness(backend: backend, failure: outcome.failure)
         let reason = outcome.failure?.message(detail: checker.failureReason)
         if let reason { self.backends[backend].downCauses.updateCheckFailure(reason) }
         self.applyCheckHistory(checker.history, ofBackend: backend, reason: reason ?? "reported down by other members")

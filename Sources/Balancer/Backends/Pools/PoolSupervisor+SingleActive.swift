@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import EventLoops
 package import Health
 
 /// The local side of `single_active`, which reports the backends' states and follows the cluster's choice.
@@ -24,6 +25,14 @@ extension PoolSupervisor {
             input.checks[backend.sharedState.name] = (backend.checkCounts.successes, backend.checkCounts.failures)
         }
         if ordered.isEmpty { input.signature = 0 }
+        if pool.singleActive?.usesWitnesses == true, let check = pool.healthCheck {
+            let servers: [SupervisedBackend] = ordered.filter { $0.weight > 0 && !$0.overrides.isDraining }
+            input.witnesses = ActiveStateMachine.Witnesses(
+                checks: Dictionary(servers.map { ($0.sharedState.name, $0.latestCheck) }) { $1 },
+                interval: check.interval,
+                timeout: check.timeout
+            )
+        }
         return input
     }
 
@@ -42,6 +51,17 @@ extension PoolSupervisor {
         for backend in self.backends where status?.dueChecks.contains(backend.sharedState.name) == true {
             backend.checker?.checkNow()
         }
+    }
+
+    /// Records whether a server responded to its check.
+    ///
+    /// A refused connection is no response, since a firewall may have rejected it.
+    func recordWitness(backend index: Int, failure: HealthCheckStateMachine.Failure?) {
+        guard self.policy.eligibility == .singleActive else { return }
+        self.backends[index].latestCheck = ActiveStateMachine.LatestCheck(
+            endedAt: BootClock.now,
+            didRespond: failure != .connect && failure != .timeout
+        )
     }
 
     /// Makes at most the chosen backend usable, and returns whether new clients must wait.

@@ -25,6 +25,8 @@ package struct SupervisedBackend: Sendable {
     var didRejectCheck: Bool = false
     /// Whether the last local health check failed before its timeout.
     var didFailCheckQuickly: Bool = false
+    /// The last local health check, in a `single_active` pool.
+    @Boxed var latestCheck: ActiveStateMachine.LatestCheck?
     package var downCauses = BackendDownReasons()
     package var overrides = BackendOverrides()
     /// The passive health check's ejection state; nil until the backend first reaches the failure threshold.

@@ -12,11 +12,17 @@ struct ActivePeer: Sendable {
     var wasListed: Bool = false
     /// The sequence number of the latest local report that the member has received.
     var acknowledged: UInt64 = 0
+    /// When the latest request began to which the member responded.
+    var reachedAt: Duration?
     /// Whether a request is in flight.
     var isSending: Bool = false
     var completedAt: Duration = .zero
     /// When the first of the current run of failed requests ended.
     var failingSince: Duration?
+
+    /// Returns how long a response counts for ``WitnessRule`` from its request, which is less than its sender waits for
+    /// the requester in a switch.
+    static func voteLifetime(interval: Duration) -> Duration { interval + Self.timeout - .milliseconds(500) }
 
     var isFailing: Bool { failingSince.map { completedAt - $0 >= Self.timeout } ?? false }
 

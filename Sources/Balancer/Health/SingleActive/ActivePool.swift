@@ -14,6 +14,12 @@ struct ActivePool: Sendable {
     var voter: ActiveVoter
     private var side: ActiveSide = ActiveSide()
     private var successorCheck: SuccessorCheck = SuccessorCheck()
+    private var roster: ActiveRoster
+    private(set) var witnessRule: WitnessRule = WitnessRule()
+    /// Whether sessions wait for the gate to open again, because the node may have missed a switch.
+    private var isSuspended: Bool = false
+    /// When all reachable members were first clear for the current backend.
+    private var agreedAt: Duration?
     private var closesAt: Duration?
     /// Until when the current switch waits for unreachable members.
     private var waitsUntil: Duration = .zero
@@ -23,12 +29,15 @@ struct ActivePool: Sendable {
 
     init(firstSequence: UInt64, now: Duration) {
         (self.firstSequence, claim, voter) = (firstSequence, ActiveClaim(now: now), ActiveVoter(now: now))
+        roster = ActiveRoster(now: now)
     }
 
     /// Closes the gate until every member has responded to the report with this sequence number.
     mutating func resumeAfterPause(sequence: UInt64, now: Duration) {
         (status.gate.phase, closesAt, firstSequence) = (.closing, now, sequence)
+        isSuspended = true
         side.resumeAfterPause()
+        witnessRule.resumeAfterPause()
     }
 
     mutating func advance(_ input: ActiveStateMachine.Input, in view: ActiveView) {
@@ -40,11 +49,15 @@ struct ActivePool: Sendable {
         side.updatePartners(choice: entry.choice, in: view)
         status.dueChecks = successorCheck.apply(to: &entry, checks: input.checks, isIsolated: view.isIsolated)
         entry.side = side.summary
-        if isKnown, view.others.allSatisfy({ view.local < $0.member }), view.reachableHostCount >= entry.quorum ?? 0 {
+        applyWitnessRule(input, in: view)
+        if isKnown, view.others.allSatisfy({ view.local < $0.member }), view.reachableHostCount >= entry.quorum ?? 0,
+            witnessRule.isMet(now: view.now)
+        {
             decide(input, in: view)
         }
         entry.isClear = input.onlyBackend != nil && input.onlyBackend == status.gate.target
         updateGate(hasLease: renewLease(in: view), isKnown: isKnown, in: view)
+        if entry.quorum == nil { renewWitnessedLease() }
         side.update(phase: status.gate.phase, state: status.gate.target.flatMap(entry.state), in: view)
         (entry.side, entry.isFenced) = (side.summary, status.gate.phase == .fenced)
         (status.choice, status.formerNames) = (entry.choice, entry.formerNames)
@@ -52,9 +65,11 @@ struct ActivePool: Sendable {
         status.warnings = view.addressWarnings(for: entry) + view.warnings(quorum: entry.quorum)
         status.nonparticipants = view.nonparticipants
         status.spareHosts = entry.quorum.map { max(0, view.votingHostCount - $0) }
-        status.missingQuorum = entry.quorum.flatMap {
-            entry.isFenced ? "no quorum: \(claim.hostCount) of the required \($0) hosts confirm the backend" : nil
-        }
+        status.missingQuorum =
+            entry.quorum.flatMap {
+                entry.isFenced ? "no quorum: \(claim.hostCount) of the required \($0) hosts confirm the backend" : nil
+            } ?? witnessRule.failure
+        status.gate.lacksQuorum = entry.isFenced || !witnessRule.isMet(now: view.now)
     }
 
     // MARK: The choice
@@ -128,7 +143,34 @@ struct ActivePool: Sendable {
         closesAt = min(closesAt ?? deadline, deadline)
         waitsUntil = isPlanned && old != nil ? deadline + Self.unreachableGrace : .zero
         status.gate.phase = .draining
+        agreedAt = nil
         side.backendChanged()
+    }
+
+    // MARK: Witnesses
+
+    private mutating func applyWitnessRule(_ input: ActiveStateMachine.Input, in view: ActiveView) {
+        roster.update(stored: input.storedHosts, in: view)
+        entry.hosts = roster.hosts
+        status.hosts = entry.hosts
+        witnessRule.update(input, hosts: entry.hosts, isServing: status.gate.phase == .open, in: view)
+        status.dueChecks.formUnion(witnessRule.dueChecks)
+        guard !witnessRule.isMet(now: view.now) else { return }
+        isSuspended = true
+        if status.gate.phase == .open { closesAt = view.now }
+    }
+
+    /// Lets sessions write while the rule is met, but not beyond the gate's expiry, which reveals a paused process.
+    private func renewWitnessedLease() {
+        let end: Duration? = witnessRule.end.map { isSuspended ? .zero : min($0, status.gate.expiresAt ?? $0) }
+        claim.lease.setEnd(end, isResumable: true)
+    }
+
+    /// Whether a member that this node cannot wait for may still count votes from before the switch.
+    private func mayHaveOtherWriter(in view: ActiveView) -> Bool {
+        guard witnessRule.end != nil, let agreedAt else { return false }
+        return view.now < agreedAt + view.voteLifetime
+            && (view.now < view.deadMemberVotesUntil || !view.indirectMembers.isEmpty)
     }
 
     // MARK: The gate
@@ -153,12 +195,17 @@ struct ActivePool: Sendable {
     private mutating func updateGate(hasLease: Bool, isKnown: Bool, in view: ActiveView) {
         let isAgreed: Bool =
             isKnown && entry.isClear && view.others.allSatisfy { $0.entry.choice == entry.choice && $0.entry.isClear }
-        if !hasLease {
+        if isAgreed { agreedAt = agreedAt ?? view.now }
+        if witnessRule.failure != nil {
+            (status.gate.phase, closesAt) = (.fenced, view.now)
+        } else if !hasLease {
             let lacksHosts: Bool = isKnown && view.reachableHostCount < entry.quorum ?? 0
             status.gate.phase = claim.isPending(now: view.now) && !lacksHosts ? .closing : .fenced
             closesAt = view.now
-        } else if isAgreed, view.unreachable.isEmpty || waitsUntil <= view.now {
-            (status.gate.phase, closesAt) = (.open, nil)
+        } else if isAgreed, view.unreachable.isEmpty || waitsUntil <= view.now, witnessRule.isMet(now: view.now),
+            !mayHaveOtherWriter(in: view)
+        {
+            (status.gate.phase, closesAt, isSuspended) = (.open, nil, false)
         } else if let closesAt, closesAt <= view.now {
             status.gate.phase = .closing
         }

@@ -30,10 +30,12 @@ struct ActiveClaim: Sendable {
     }
 
     /// Extends the lease to the time until which `quorum` hosts confirm it, and returns whether it is valid.
+    ///
+    /// Without a quorum, the lease is left to ``WitnessRule``.
     mutating func renew(quorum: Int?, now: Duration) -> Bool {
         expiryByHost = expiryByHost.filter { $0.value > now }
-        lease.setEnd(quorum.map { expiryByHost.values.sorted(by: >).dropFirst($0 - 1).first ?? .zero })
-        let isValid: Bool = lease.isValid(now: now)
+        if let quorum { lease.setEnd(expiryByHost.values.sorted(by: >).dropFirst(quorum - 1).first ?? .zero) }
+        let isValid: Bool = quorum == nil || lease.isValid(now: now)
         wasValid = wasValid || isValid
         return isValid
     }

@@ -45,6 +45,7 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
         var claim: String?
         var isFenced: Bool = false
         var side: ActiveSide.Summary?
+        var hosts: ActiveHosts = ActiveHosts()
 
         func index(of target: ActiveTarget) -> Int? { target.index(in: votes.map { $0.target }) }
 
@@ -66,6 +67,7 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
             packer.packString(&claim)
             packer.packBool(&isFenced)
             packer.packOptional(&side)
+            hosts.pack(&packer)
         }
     }
 

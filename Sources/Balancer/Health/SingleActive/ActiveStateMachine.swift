@@ -15,6 +15,8 @@ package struct ActiveStateMachine: Sendable {
         let failsBack: Bool
         let drainTime: Duration
         package var quorum: Int?
+        /// The input of ``WitnessRule``, or nil if the pool has a `quorum`, even `off`, or no TCP listener.
+        package var witnesses: Witnesses?
         /// A hash of the servers and the health check, which identifies a pool that was renamed during a restart.
         ///
         /// It is 0 if another local pool has the same.
@@ -23,6 +25,8 @@ package struct ActiveStateMachine: Sendable {
         package var checks: [String: CheckCounts] = [:]
         /// The choice in the shared table.
         package var stored: ActiveChoice?
+        /// The hosts in the shared table.
+        package var storedHosts: ActiveHosts?
         /// The backend of the gate that all event loops follow, if they have no sessions on other backends.
         package var onlyBackend: ActiveTarget?
 
@@ -43,6 +47,7 @@ package struct ActiveStateMachine: Sendable {
         package internal(set) var missingQuorum: String?
         /// How many voting hosts exceed the quorum, or nil if the pool has none.
         package internal(set) var spareHosts: Int?
+        package internal(set) var hosts: ActiveHosts = ActiveHosts()
         /// The members that report no such `single_active` pool.
         package internal(set) var nonparticipants: [String] = []
         /// The settings that may allow two writers.
@@ -71,6 +76,7 @@ package struct ActiveStateMachine: Sendable {
     private var states: [String: ActivePool] = [:]
     private var peers: [ActiveReport.Member: ActivePeer] = [:]
     private var hosts: [String: String] = [:]
+    private var deadMemberVotesUntil: Duration = .zero
 
     package init(host: String) { report.host = host }
 
@@ -90,6 +96,13 @@ package struct ActiveStateMachine: Sendable {
         now: Duration
     ) {
         (report.sender, self.hosts) = (local, hosts)
+        for (member, peer) in peers where peer.wasListed && !others.contains(member) {
+            // A member that has left or restarted has no sessions.
+            guard let heardAt = peer.heardAt, hosts[member.name] != nil,
+                !others.contains(where: { $0.name == member.name })
+            else { continue }
+            deadMemberVotesUntil = max(deadMemberVotesUntil, heardAt + ActivePeer.voteLifetime(interval: interval))
+        }
         peers = peers.filter { others.contains($0) || !$1.wasListed && !$1.isQuiet(interval: interval, now: now) }
         for member in others { peers[member, default: ActivePeer()].wasListed = true }
     }
@@ -121,7 +134,7 @@ package struct ActiveStateMachine: Sendable {
         guard var peer = peers[request.member] else { return }
         (peer.isSending, peer.completedAt) = (false, now)
         if response?.sender == request.member {
-            (peer.acknowledged, peer.failingSince) = (request.report.sequence, nil)
+            (peer.acknowledged, peer.failingSince, peer.reachedAt) = (request.report.sequence, nil, request.startedAt)
         } else {
             peer.failingSince = peer.failingSince ?? now
         }
@@ -171,7 +184,9 @@ package struct ActiveStateMachine: Sendable {
 
     private func interval(for peer: ActivePeer) -> Duration {
         let needsVote: Bool = peer.report?.isVoter == true && report.entries.contains { $0.quorum != nil }
-        guard needsVote || !report.missing.isEmpty else { return interval }
+        guard needsVote || !report.missing.isEmpty else {
+            return states.values.contains(where: \.witnessRule.needsHosts) ? interval / 2 : interval
+        }
         if states.values.contains(where: \.status.gate.isSwitching) { return Self.switchingInterval }
         // A lease or a relayed report must outlast a few lost requests.
         return Self.minInterval / 2
@@ -180,10 +195,11 @@ package struct ActiveStateMachine: Sendable {
     /// Adds, renames and removes pools, and copies the inputs into their entries.
     private mutating func updatePools(_ inputs: [Input], now: Duration) {
         let renames: [String: String] = report.renames(in: inputs)
-        let old: [String: ActivePool] = exchange(&states, with: [:])
+        var old: [String: ActivePool] = exchange(&states, with: [:])
         for input in inputs {
             var pool: ActivePool =
-                old[renames[input.pool] ?? input.pool] ?? ActivePool(firstSequence: report.sequence + 1, now: now)
+                old.removeValue(forKey: renames[input.pool] ?? input.pool)
+                ?? ActivePool(firstSequence: report.sequence + 1, now: now)
             if let name = renames[input.pool] { pool.entry.formerNames.append(name) }
             pool.entry.formerNames = pool.entry.formerNames.suffix(Self.maxFormerNames).filter { name in
                 !inputs.contains { $0.pool == name }
@@ -192,6 +208,8 @@ package struct ActiveStateMachine: Sendable {
             (pool.entry.failsBack, pool.entry.quorum) = (input.failsBack, input.quorum)
             states[input.pool] = pool
         }
+        // Nothing renews the lease of a removed pool, whose sessions may stay unless they need a quorum.
+        for pool in old.values where pool.entry.quorum == nil { pool.claim.lease.setEnd(nil) }
     }
 
     private mutating func resumeAfterPause(now: Duration) {
@@ -217,7 +235,9 @@ package struct ActiveStateMachine: Sendable {
             nextSequence: report.sequence + 1,
             acknowledged: reachable.values.filter { !$0.isFailing }.map(\.acknowledged).min() ?? .max,
             unreachable: peers.keys.filter { reachable[$0] == nil }.map(\.name),
-            hasPeers: !peers.isEmpty
+            hasPeers: !peers.isEmpty,
+            voteLifetime: ActivePeer.voteLifetime(interval: interval),
+            deadMemberVotesUntil: deadMemberVotesUntil
         )
         for input in inputs {
             guard let local = states[input.pool]?.entry else { continue }
@@ -232,7 +252,9 @@ package struct ActiveStateMachine: Sendable {
                     sequence: other.sequence,
                     isVoter: other.isVoter && peer.failingSince == nil,
                     canConfirm: other.isVoter && !peer.isFailing,
-                    isRecent: !peer.isQuiet(interval: interval, now: now)
+                    isRecent: !peer.isQuiet(interval: interval, now: now),
+                    isResponding: peer.reachedAt != nil && peer.failingSince == nil,
+                    reachedAt: peer.reachedAt
                 )
             }
             view.nonparticipants = reachable.compactMap { member, peer in

@@ -12,6 +12,10 @@ struct ActiveView {
         let canConfirm: Bool
         /// Whether the member's report arrived lately, and not before a pause of this node.
         let isRecent: Bool
+        /// Whether the member has responded to the last request.
+        let isResponding: Bool
+        /// When the latest request began to which the member responded.
+        let reachedAt: Duration?
     }
 
     let now: Duration
@@ -29,6 +33,10 @@ struct ActiveView {
     /// The names of the members that gossip shows alive, but whose reports arrive neither directly nor relayed.
     let unreachable: [String]
     let hasPeers: Bool
+    /// See ``ActivePeer/voteLifetime(interval:)``.
+    let voteLifetime: Duration
+    /// Until when a member that gossip has declared dead may count this node's responses.
+    let deadMemberVotesUntil: Duration
     /// The other members, oldest first.
     var others: [Other] = []
     /// The names of the reachable members whose reports lack the pool.
@@ -41,15 +49,28 @@ struct ActiveView {
     /// Whether this node may be the one that has lost its network.
     var isIsolated: Bool { !hosts.isEmpty && (others.isEmpty || !hasMajority) }
 
+    /// The names of the members that only others reach.
+    var indirectMembers: Set<String> {
+        Set(others.flatMap { $0.entry.side?.partners ?? [] }).subtracting(others.map(\.member.name) + [local.name])
+    }
+
+    /// Returns until when each of these hosts counts as responding.
+    func voteExpiries(of names: [String]) -> [Duration] {
+        let reachedAt: [String: Duration] = Dictionary(
+            others.compactMap { other in other.reachedAt.map { (other.host, $0) } } + [(host, now)],
+            uniquingKeysWith: max
+        )
+        return names.compactMap { reachedAt[$0].map { $0 + voteLifetime } }
+    }
+
     /// Returns the voters for ``ActiveRule``.
     ///
     /// Members reconnect one by one after a partition. Those that only others reach so far vote for the current backend.
     func voters(with entry: ActiveReport.Entry) -> [(entry: ActiveReport.Entry, host: String)] {
         let present: [(entry: ActiveReport.Entry, host: String)] = [(entry, host)] + others.map { ($0.entry, $0.host) }
         guard let target = entry.choice?.target else { return present }
-        let absent: Set<String> = Set(others.flatMap { $0.entry.side?.partners ?? [] })
-            .subtracting(others.map(\.member.name) + [local.name])
-        return present + absent.map { (ActiveReport.Entry(votes: [ActiveReport.Vote(target, .up)]), hosts[$0] ?? $0) }
+        return present
+            + indirectMembers.map { (ActiveReport.Entry(votes: [ActiveReport.Vote(target, .up)]), hosts[$0] ?? $0) }
     }
 
     /// Returns why members may not be using the chosen backend, by member name.

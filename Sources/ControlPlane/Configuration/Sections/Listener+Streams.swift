@@ -94,6 +94,7 @@ extension [Pool] {
     mutating func markTCPPools(of listeners: [Listener]) {
         for route in listeners.flatMap({ $0.tcpRoutes ?? [] }) where indices.contains(route.poolIndex) {
             self[route.poolIndex].tls?.isUsedByTCPListener = true
+            self[route.poolIndex].singleActive?.isUsedByTCPListener = true
         }
     }
 }

@@ -86,9 +86,11 @@ extension Pool {
         if let field = section.field("single_active"), field.mappingKeys != nil || field.boolean() == true {
             let settings: ConfigurationSection? =
                 field.mappingKeys == nil ? nil : ConfigurationSection(field, PoolKeys.singleActive)
+            let isQuorumOff: Bool = settings?.field("quorum")?.isOff == true
             self.singleActive = SingleActive(
                 failsBack: settings?.boolean("failback") ?? false,
-                quorum: settings?.integer("quorum")
+                quorum: isQuorumOff ? nil : settings?.integer("quorum"),
+                isQuorumOff: isQuorumOff
             )
             if self.healthCheck?.hasDrainStatuses == true {
                 field.reportError(

@@ -33,7 +33,7 @@ package enum PoolKeys {
         Key("fastcgi", .section(fastCGI), .rollouts, only: .http),
     ]
     static let singleActive: [Key] = [
-        Key("failback", .boolean, .rollouts), Key("quorum", .integer(1...1_024), .rollouts),
+        Key("failback", .boolean, .rollouts), Key("quorum", .either(.off, .integer(1...1_024)), .rollouts),
     ]
     static let headerOrCookie: [Key] = [Key("header", .text, .tenants), Key("cookie", .text, .tenants)]
     static let hashKey: [Key] =

@@ -114,6 +114,7 @@ final class SingleActiveService: Service {
         for index in inputs.indices {
             if signatures[inputs[index].signature] != 1 { inputs[index].signature = 0 }
             inputs[index].stored = Self.keys(inputs[index]).compactMap(self.storedChoice).first
+            inputs[index].storedHosts = self.storedHosts(of: inputs[index].pool)
         }
         let due: [ActiveStateMachine.Request] = self.withMachine {
             $0.step(inputs, now: $1, unixMilliseconds: WallClock.unixMilliseconds)
@@ -122,8 +123,11 @@ final class SingleActiveService: Service {
         let old: Statuses = self.statuses.withLockedValue { exchange(&$0, with: new) }
         for input in inputs {
             guard let status = new[input.pool] else { continue }
-            if let choice = status.choice { for key in Self.keys(input) { self.store(choice, at: key) } }
+            if let choice = status.choice {
+                for key in Self.keys(input) { self.store(choice, at: key, version: choice.version) }
+            }
             let before: ActiveStateMachine.Status? = old[input.pool] ?? status.formerNames.last.flatMap { old[$0] }
+            if status.hosts != old[input.pool]?.hosts { self.store(status.hosts, of: input.pool) }
             if status != before { self.log(status, after: before, pool: input.pool) }
         }
         self.proxy.setActiveStatuses(new)
@@ -150,10 +154,26 @@ final class SingleActiveService: Service {
         self.table[key].flatMap { BinaryPacker.decode(ActiveChoice.self, in: $0.content) }
     }
 
-    private func store(_ choice: ActiveChoice, at key: SharedTableKey) {
+    private static func hostsKey(of pool: String) -> SharedTableKey {
+        SharedTableKey(high: 2, low: HashMixer.hash(pool), kind: 0)
+    }
+
+    private func storedHosts(of pool: String) -> ActiveHosts? {
+        self.table[Self.hostsKey(of: pool)].flatMap { BinaryPacker.decode(ActiveHosts.self, in: $0.content) }
+    }
+
+    /// Saves the hosts, so that a node that restarts behind a partition does not take itself for the only one.
+    private func store(_ hosts: ActiveHosts, of pool: String) {
+        let key: SharedTableKey = Self.hostsKey(of: pool)
+        self.store(hosts, at: key, version: max(WallClock.unixMilliseconds, (self.table[key]?.writtenAt ?? 0) &+ 1))
+        // A member may have written the same hosts first.
+        self.replicator.requestSave()
+    }
+
+    private func store(_ value: some BinaryPackable, at key: SharedTableKey, version: UInt64) {
         let before: [UInt8]? = self.table[key]?.content
-        var entry: SharedTableEntry = SharedTableEntry(writtenAt: choice.version, validUntil: .max, retainedUntil: .max)
-        entry.content = BinaryPacker.encode(choice)
+        var entry: SharedTableEntry = SharedTableEntry(writtenAt: version, validUntil: .max, retainedUntil: .max)
+        entry.content = BinaryPacker.encode(value)
         guard entry.content != before else { return }
         self.table.merge([SharedTableRecord(key, entry)], now: WallClock.unixMilliseconds)
         if self.table[key]?.content != before { self.replicator.requestSave() }

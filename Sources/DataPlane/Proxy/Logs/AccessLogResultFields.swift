@@ -19,6 +19,8 @@ struct AccessLogResultFields {
     var cacheResult: CacheResult?
     var cacheDetail: String?
     var failureReason: LocalResponseReason?
+    /// The rule that ended a TCP stream.
+    var cause: String?
     var udpEndReason: UDPSessionEndReason?
     var errorDetail: InvalidResponseError?
     var failedAttemptsLogValue = ""
@@ -46,7 +48,7 @@ struct AccessLogResultFields {
         case .cacheDetail: self.cacheDetail
         case .error: self.failureReason.map { "\($0.proxyStatusErrorType)" }
         case .reason: self.failureReason.map { "\($0.name)" } ?? self.udpEndReason.map { "\($0.name)" }
-        case .cause: self.errorDetail?.message ?? self.failureReason?.timeoutCause
+        case .cause: self.cause ?? self.errorDetail?.message ?? self.failureReason?.timeoutCause
         case .failedAttempts: self.failedAttemptsLogValue.isEmpty ? nil : self.failedAttemptsLogValue
         case .retries: "\(self.retries)"
         case .traceID: self.trace?.traceIDHex

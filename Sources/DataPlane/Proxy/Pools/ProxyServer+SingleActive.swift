@@ -94,7 +94,19 @@ extension TCPProxyStream {
     /// Lets the stream write to its backend only while the gate's lease is valid.
     func requireLease(of gate: ActiveGate?) {
         guard let lease = gate?.lease else { return }
-        self.backendSide?.connection.requirePermit(WritePermit { lease.isValid(now: BootClock.now) })
+        self.backendSide?.connection.requirePermit(
+            WritePermit(isValid: { lease.isValid(now: BootClock.now) }, isResumable: { lease.isResumable })
+        )
+    }
+
+    /// The access log's `cause` if the stream failed because its pool lacks a quorum.
+    var quorumCause: String? {
+        switch self.stats.failureReason {
+        case .noBackend, .backendWithdrawn, .queueTimeout, .queueFull:
+            self.pool?.current.snapshot.activeGate?.lacksQuorum == true
+                ? "too few hosts or servers respond for single_active.quorum" : nil
+        default: nil
+        }
     }
 }
 
@@ -104,9 +116,8 @@ extension ActiveBackendReport {
         (self.backend, self.reason) = (status.gate.backend, status.choice?.reason.rawValue)
         (self.decider, self.isSwitching) = (status.choice?.decider, status.gate.isSwitching)
         (self.disagreements, self.nonparticipants) = (status.disagreements, status.nonparticipants)
-        let quorum: Quorum? = status.spareHosts.map {
-            status.missingQuorum != nil ? .lost : $0 == 0 ? .noSpareHost : .redundant
-        }
+        let quorum: Quorum? =
+            status.missingQuorum != nil ? .lost : status.spareHosts.map { $0 == 0 ? .noSpareHost : .redundant }
         self.quorum = quorum?.rawValue
         self.warnings = [status.missingQuorum].compactMap(\.self) + status.warnings
     }

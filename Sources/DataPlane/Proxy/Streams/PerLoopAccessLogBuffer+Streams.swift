@@ -40,6 +40,7 @@ extension PerLoopAccessLogBuffer {
                 pool: stream.pool,
                 backend: stream.backend?.shared,
                 failureReason: record.failureReason,
+                cause: stream.quorumCause,
                 failedAttemptsLogValue: record.failedAttemptsLogValue,
                 retries: record.retries,
                 byteCounts: (record.bytesIn, record.bytesOut),
@@ -58,6 +59,7 @@ extension PerLoopAccessLogBuffer {
             pool: stream.pool,
             backend: stream.backend?.shared,
             reason: record.failureReason,
+            cause: stream.quorumCause,
             to: &line
         )
         self.write(failedAttempts: record.failedAttemptsLogValue, to: &line)

@@ -1,0 +1,80 @@
+package import Base
+
+/// The hosts that have a pool, including those that may be behind a partition.
+package struct ActiveHosts: BinaryPackable, Equatable, Sendable {
+    /// The sorted names, which are empty in a report of 0.6.0.
+    var names: [String] = []
+    /// The hosts on which a member does not know ``WitnessRule``.
+    var outdated: [String] = []
+    /// The most of these hosts that have responded at once; any more are replacements.
+    var size: Int = 0
+
+    package init() {}
+
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packStrings(&names)
+        packer.packStrings(&outdated)
+        packer.packInteger(&size)
+    }
+}
+
+/// Maintains the ``ActiveHosts`` of one pool.
+///
+/// Only the oldest reachable member removes hosts, and the others copy its list. Silence alone removes no host, or both
+/// sides of a partition would end up as majorities.
+struct ActiveRoster: Sendable {
+    /// How long a stored host counts if gossip never lists it, which is how long gossip lists a dead member.
+    private static let storedLifetime: Duration = .seconds(86_400)
+
+    private let createdAt: Duration
+    private var names: Set<String> = []
+    private var outdated: Set<String> = []
+    /// The hosts that gossip has listed, so that they have left or were forgotten once it no longer does.
+    private var listed: Set<String> = []
+    private var size: Int = 0
+
+    init(now: Duration) { createdAt = now }
+
+    var hosts: ActiveHosts {
+        var hosts: ActiveHosts = ActiveHosts()
+        (hosts.names, hosts.outdated, hosts.size) = (names.sorted(), outdated.sorted(), size)
+        return hosts
+    }
+
+    mutating func update(stored: ActiveHosts?, in view: ActiveView) {
+        if names.isEmpty, !view.hosts.isEmpty, let stored { restore(stored, host: view.host) }
+        let known: Set<String> = Set(view.hosts.values)
+        let present: Set<String> = Set(view.others.map(\.host)).intersection(known).union([view.host])
+        let oldest: ActiveView.Other? = view.others.first { $0.member < view.local && !$0.entry.hosts.names.isEmpty }
+        if let hosts = oldest?.entry.hosts {
+            (names, outdated, size) = (Set(hosts.names), Set(hosts.outdated), hosts.size)
+        }
+        names.formUnion(present)
+        size = max(size, Set(view.others.filter(\.isResponding).map(\.host) + [view.host]).count)
+        if oldest == nil { removeHosts(known: known, present: present, in: view) }
+        listed = listed.union(known).intersection(names)
+        outdated = outdated.subtracting(present).union(view.others.filter(\.entry.hosts.names.isEmpty).map(\.host))
+            .intersection(names)
+    }
+
+    private mutating func restore(_ stored: ActiveHosts, host: String) {
+        // A host with a new name has taken over the disk of a listed one.
+        names = Set(stored.names.dropFirst(stored.names.contains(host) ? 0 : 1))
+        (outdated, size) = (Set(stored.outdated), stored.size)
+    }
+
+    /// Removes the hosts that have left, lack the pool or were replaced.
+    private mutating func removeHosts(known: Set<String>, present: Set<String>, in view: ActiveView) {
+        let nonparticipants: Set<String> = Set(view.nonparticipants)
+        let candidates: Set<String> = Set(view.hosts.filter { !nonparticipants.contains($0.key) }.values)
+        let keepsStored: Bool = view.now - createdAt < Self.storedLifetime
+        names = names.filter {
+            present.contains($0) || candidates.contains($0)
+                || keepsStored && !listed.contains($0) && !known.contains($0)
+        }
+        size = min(size, names.count)
+        // A minority that gains a host must not take it for the replacement of a host on the other side.
+        guard names.count > size, present.count * 2 > names.count else { return }
+        names.subtract(names.subtracting(present).sorted().prefix(names.count - size))
+    }
+}
