@@ -109,7 +109,7 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default false, since the client may still be waiting for the response.
         package var abortsOnClientHalfClose = false
-        /// Whether a request body is buffered, as far as space allows, before it is forwarded.
+        /// Whether a request body is buffered whole before it is forwarded.
         ///
         /// Default false: bodies are streamed.
         package var buffersRequests = false

@@ -71,6 +71,20 @@ import Testing
         self.end(harness)
     }
 
+    @Test("a request that a rate limit delays after routing keeps its body")
+    func delayed() throws {
+        let limit = ", rate_limit: {requests: 1, burst: 2, max_delay: 5s}"
+        let harness = try self.harness((listener: Self.reasons[1].listener + limit, pool: ""))
+        for _ in 0..<2 {
+            try harness.client().send(Self.head + "5\r\nhello\r\n0\r\n\r\n")
+            harness.settle()
+        }
+        #expect(harness.connector.pendingConnects.count == 1)
+        harness.advanceTime(.seconds(2))
+        for _ in 0..<2 { #expect(try harness.accept()?.text.hasSuffix("\r\n\r\nhello") == true) }
+        self.end(harness)
+    }
+
     @Test("an empty body gets Content-Length 0", arguments: 0..<2)
     func empty(reason: Int) throws {
         let harness = try self.harness(Self.reasons[reason])

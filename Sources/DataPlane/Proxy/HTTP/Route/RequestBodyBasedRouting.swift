@@ -139,7 +139,10 @@ enum RequestBodyBasedRouting {
             exchange.respond(.internalError, now: now)
             return
         }
-        if exchange.pool == nil, exchange.routeSettings == nil { exchange.discardBodyIfComplete() }
+        // A request that a filter has suspended has no pool yet, but still needs its body.
+        if exchange.pool == nil, exchange.routeSettings == nil, exchange.extras?.suspensionReason == nil {
+            exchange.discardBodyIfComplete()
+        }
         exchange.start(destination, now: now)
     }
 }
