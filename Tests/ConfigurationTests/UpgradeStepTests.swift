@@ -8,11 +8,16 @@ import Testing
     private static let restricted: String = "openid: {\(client), allow: {groups: ops}}"
     private static let otherClient: String = "issuer: 'https://other.test', client_id: a, path: /other"
 
-    private func steps(_ listener: String, isUpgrading: Bool = true) throws -> [String] {
+    private func steps(_ listener: String, sections: String = "", isUpgrading: Bool = true) throws -> [String] {
         var host = LocalMachineInfo()
         host.isUpgrading = isUpgrading
+        let yaml = """
+            pools: {a: {backends: ['10.0.0.1:80']}, php: {backends: ['10.0.0.2:9000'], fastcgi: {root: /srv}}}
+            listeners: {web: {address: '127.0.0.1:80', \(listener)}}
+            \(sections)
+            """
         return try Configuration.load(
-            yaml: "pools: {a: {backends: ['10.0.0.1:80']}}\nlisteners: {web: {address: '127.0.0.1:80', \(listener)}}",
+            yaml: yaml,
             file: "apus.yaml",
             host: host,
             checkRegex: { _ in nil }
@@ -42,5 +47,79 @@ import Testing
         let routes = "routes: [{\(route), pool: a}]"
         #expect(try steps("\(Self.restricted), \(routes)") == key.map { ["routes[0].\($0)"] } ?? [])
         #expect(try steps("openid: {\(Self.client)}, \(routes)") == [])
+    }
+
+    /// Each route is its conditions, a `|` and its other keys; `AUTH` and `DENY` stand for protections.
+    @Test(
+        arguments: [
+            // Hidden routes.
+            (["path_prefix: /api | pool: a", "path_prefix: /api/admin | AUTH, pool: a"], 1),
+            (["path_prefix: /api | pool: a", "path_prefix: /api/admin | DENY"], 1),
+            (["path_prefix: /api | AUTH, pool: a", "path_prefix: /api/admin | AUTH, pool: a"], nil),
+            (["path_prefix: /api/admin | AUTH, pool: a", "path_prefix: /api | pool: a"], nil),
+            (["path: /admin/login | pool: a", "path_prefix: /admin | AUTH, pool: a", "| pool: a"], nil),
+            (["path_regex: '/api/.*' | pool: a", "path_prefix: /api/admin | AUTH, pool: a"], 1),
+            (["path_prefix: /api | pool: a", "path_regex: '/api/v[12]/admin' | DENY"], 1),
+            ([#"path_regex: '.*\.css' | pool: a"#, "path_prefix: /admin | AUTH, pool: a"], nil),
+            (["path_prefix: /admin, client: 10.0.0.0/8 | pool: a", "path_prefix: /admin | DENY"], nil),
+            (["path_prefix: / | pool: a", "path_regex: '.*' | DENY"], nil),
+            // Fallbacks.
+            (["file_exists: /f | pool: a", "path_prefix: /shop | AUTH, pool: a"], 0),
+            (["file_exists: /f, path_prefix: /shop | pool: a", "| AUTH, pool: a"], 0),
+            (["file_exists: /f | basic_auth: off, pool: a", "path_prefix: /shop | AUTH, pool: a"], nil),
+            (["file_exists: /f | respond: {status: 503}", "path_prefix: /shop | AUTH, pool: a"], nil),
+            (["file_exists: /f, host: a.test | pool: a", "host: b.test | AUTH, pool: a"], nil),
+            (["file_exists: /f | pool: a", "path: /shop | pool: a", "| DENY"], nil),
+            (["file_exists: /f, path: /shop | pool: a", "path: /shop | pool: a", "| AUTH, pool: a"], nil),
+            // Other spellings.
+            (["path_prefix: /admin | AUTH, pool: a", "path_prefix: /Admin/help | pool: a"], 1),
+            (["path: /admin | DENY", "path: /admin/ | pool: a"], 1),
+            (["path_prefix: /Admin/help | pool: a", "path_prefix: /admin | AUTH, pool: a"], nil),
+            (["path_prefix: /admin | AUTH, pool: a", "path_prefix: /administration | pool: a"], nil),
+            (["path: /admin, host: a.test | DENY", "path: /Admin, host: b.test | pool: a"], nil),
+            // Aliases.
+            (["path: /report/index.html | AUTH, files: /srv", "| files: /srv"], 1),
+            ([#"path_regex: '.*\.html' | AUTH, files: /srv"#, "| files: /srv"], 1),
+            (["path: /a.html | AUTH, files: /srv", "| files: {directory: /srv, try: ['${path}.html']}"], 1),
+            (["path: /index.php | AUTH, pool: php", "| pool: php"], 1),
+            (["path: /index.php | DENY", "| pool: php"], nil),
+            (["path: /login.php | AUTH, pool: php", "| pool: php"], nil),
+            (["path_prefix: /report | AUTH, files: /srv", "| files: /srv"], nil),
+            (["path: /a/ | files: /srv", "path: /a/index.html | AUTH, files: /srv", "| files: /srv"], nil),
+        ] as [([String], Int?)]
+    )
+    func aProtectionThatNowCoversMore(routes: [String], index: Int?) throws {
+        let list = routes.map { route in
+            let keys = route.replacing("AUTH", with: "basic_auth: /users")
+                .replacing("DENY", with: "respond: {status: 403}")
+            return keys.hasPrefix("|") ? "{\(keys.dropFirst())}" : "{match: {\(keys.replacing("|", with: "},"))}"
+        }
+        #expect(try steps("routes: [\(list.joined(separator: ", "))]") == index.map { ["routes[\($0)]"] } ?? [])
+    }
+
+    @Test(
+        arguments: [
+            ("headers: {X-Forwarded-User: ann}", "", true), ("maps: {site: shop}", "", true),
+            ("headers: {x-forwarded-user: ann}", "trusted_headers: x-forwarded-user", false),
+            ("headers: {x-forwarded-proto: https}", "", false), ("headers: {x-user: ann}", "", false),
+        ]
+    )
+    func aConditionOnAProxysHeader(match: String, keys: String, hasStep: Bool) throws {
+        let routes = "routes: [{match: {\(match)}, pool: a}]"
+        let maps = "maps: {site: {key: '${header:x-forwarded-host}', exact: {a.test: shop}}}"
+        let found = try steps("trusted_proxies: 10.0.0.0/8, \(routes), \(keys)", sections: maps)
+        #expect(found == (hasStep ? ["routes[0]"] : []))
+        #expect(try steps(routes, sections: maps) == [])
+    }
+
+    @Test(
+        arguments: [
+            ("10.0.0.9:9901", "", true), ("127.0.0.1:9901", "", false), ("unix:/run/admin.sock", "", false),
+            ("10.0.0.9:9901", "commands: all", false), ("10.0.0.9:9901", "token_file: /t", false),
+        ]
+    )
+    func anAdminPortForOtherHosts(address: String, keys: String, hasStep: Bool) throws {
+        let found = try steps("pool: a", sections: "admin: {address: '\(address)', \(keys)}")
+        #expect(found == (hasStep ? ["admin.address"] : []))
     }
 }

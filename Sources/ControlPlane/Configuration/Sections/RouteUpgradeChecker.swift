@@ -1,0 +1,192 @@
+import FastCGI
+
+/// Finds the routes whose traffic 0.6.0 served and this release rejects, by trying the paths that the routes name.
+///
+/// It compares each route with each protected one, and so runs only for `apus check --upgrade`.
+final class RouteUpgradeChecker {
+    private let listener: Listener
+    private let routes: [Route]
+    private let fields: [ConfigurationValue]
+    private var matchersByRegex: [String: StringMatchPattern.Matcher] = [:]
+
+    private init(_ listener: Listener, fields: [ConfigurationValue]) {
+        (self.listener, self.routes, self.fields) = (listener, listener.routes, fields)
+    }
+
+    /// Reports the upgrade steps of a listener's routes; `field` is the listener's entry.
+    static func check(_ listener: Listener, _ field: ConfigurationValue, maps: [VariableMapDefinition]) {
+        guard field.report.host.isUpgrading, let fields = field.entry("routes")?.list(of: "routes", limit: .max),
+            fields.count == listener.routes.count
+        else { return }
+        let checker = RouteUpgradeChecker(listener, fields: fields)
+        let protected: [Int] = fields.indices.filter { listener.routes[$0].protection != nil }
+        for index in fields.indices {
+            checker.checkHeaders(of: index, maps: maps)
+            checker.checkPaths(of: index, against: protected)
+        }
+        for index in protected { checker.checkWhetherHidden(index) }
+    }
+
+    private func checkHeaders(of index: Int, maps: [VariableMapDefinition]) {
+        guard !listener.trustedProxies.isEmpty else { return }
+        let match: Route.Match = routes[index].match
+        let keys: [VariableMapDefinition] = maps.filter { map in match.mapConditions.contains { $0.name == map.name } }
+        let mapped: [String] = keys.flatMap { Template($0.keyTemplate).parts }.compactMap {
+            if case .value(.header(let name), _) = $0 { name.lowercased() } else { nil }
+        }
+        for name in match.headers.map(\.name) + mapped {
+            let header = Listener.TrustedHeader(name)
+            let isAffected: Bool =
+                [.host, .clientCertificate, .forwarded].contains(header)
+                || header == .other(name) && name.hasPrefix("x-forwarded-")
+            guard isAffected, !listener.trustedHeaders.contains(header) else { continue }
+            fields[index].reportUpgradeStep(
+                "no longer sees a trusted proxy's \(name); let the proxy send it under another name, or list it in "
+                    + "trusted_headers, which 0.6.0 rejects"
+            )
+        }
+    }
+
+    private func checkPaths(of index: Int, against protected: [Int]) {
+        let route: Route = routes[index]
+        guard route.servesContent else { return }
+        for other in protected where other < index || other > index && route.isFallback {
+            guard routes[other].addsProtection(to: route, in: listener), route.match.mayOverlap(routes[other].match),
+                let step = other < index
+                    ? stepForOtherPath(of: other, servedBy: index) : step(for: index, hiding: other)
+            else { continue }
+            let location: String = fields[other].report.formattedLocation(of: fields[other].location)
+            return fields[index].reportUpgradeStep("\(fields[other].keyPath) (\(location)) now also protects \(step)")
+        }
+    }
+
+    private func checkWhetherHidden(_ index: Int) {
+        let (route, samples): (Route, [String]) = (routes[index], routes[index].match.samplePaths)
+        guard route.protection != .closure, let earlier = firstRoute(taking: samples, from: index),
+            routes[earlier].servesContent, route.addsProtection(to: routes[earlier], in: listener),
+            !route.match.acceptsWholeHosts || !route.match.coversHosts(of: routes[earlier].match)
+        else { return }
+        fields[index].reportUpgradeStep(
+            "now protects its requests although \(fields[earlier].keyPath) takes them; move it before that route, "
+                + "or remove it if they are public"
+        )
+    }
+
+    /// Returns the step for a route that serves another spelling or an alias of a path that an earlier one protects.
+    private func stepForOtherPath(of protected: Int, servedBy index: Int) -> String? {
+        let route: Route = routes[index]
+        let twins: [String] = route.match.literalPath.map { [$0] } ?? []
+        var paths: [String] = twins.filter { path in
+            let toggled: String = path.hasSuffix("/") ? String(path.dropLast()) : path + "/"
+            return path != "/" && [path, toggled].contains { matches(protected, $0, ignoresCase: true) }
+        }
+        let named: [String] = route.namedFiles
+        let files: [String] = named + (routes[protected].match.literalPath.map { [$0] } ?? [])
+        for file in files where routes[protected].protection == .authentication || !named.contains(file) {
+            if matches(protected, file) { paths += route.aliases(of: file) }
+        }
+        return paths.first {
+            matches(index, $0) && !matches(protected, $0) && firstRoute(taking: [$0], from: index) == nil
+        }
+        .map { "\(DiagnosticFormatter.sanitized($0)); if that path is public, give it an earlier route" }
+    }
+
+    /// Returns the step for a fallback that takes the requests of a later, protected route.
+    private func step(for fallback: Int, hiding protected: Int) -> String? {
+        let (route, other): (Route, Route) = (routes[fallback], routes[protected])
+        let isAuthentication: Bool = other.protection == .authentication
+        guard other.protection != .closure, !(isAuthentication && route.isPublicFallback),
+            isAuthentication || !other.match.acceptsWholeHosts,
+            !(route.isPublicFallback && other.match.path == route.match.path)
+        else { return nil }
+        let paths: [String] = [other.match.literalPath, route.match.literalPath, "/"].compactMap(\.self)
+        guard let path = paths.first(where: { matches(fallback, $0) && matches(protected, $0) }),
+            firstRoute(taking: [path], from: protected) == nil
+        else { return nil }
+        return "this fallback; if it is public, add 'basic_auth: off' to it, or else protect it in the same way"
+    }
+
+    /// Returns the first earlier route that takes all requests which the route at `index` would get for the paths.
+    private func firstRoute(taking paths: [String], from index: Int) -> Int? {
+        (0..<index).first { earlier in
+            let match: Route.Match = routes[earlier].match
+            return match.coversHosts(of: routes[index].match)
+                && (match.path == routes[index].match.path || paths.allSatisfy { matches(earlier, $0) })
+                && !routes[earlier].mayFallThrough && match.coversIgnoringHostAndPath(routes[index].match)
+        }
+    }
+
+    private func matches(_ index: Int, _ path: String, ignoresCase: Bool = false) -> Bool {
+        func folded(_ text: String) -> String { ignoresCase ? text.lowercased() : text }
+        switch routes[index].match.path {
+        case .exact(let exact): return folded(path) == folded(exact)
+        case .prefix(let prefix): return prefix == "/" || folded(path + "/").hasPrefix(folded(prefix + "/"))
+        case .startsWith(let start): return folded(path).hasPrefix(folded(start))
+        case nil: return true
+        case .regex(let regex):
+            let matcher: StringMatchPattern.Matcher =
+                matchersByRegex[regex] ?? StringMatchPattern.Matcher(StringMatchPattern(kind: .whole, text: regex))
+            matchersByRegex[regex] = matcher
+            return matcher.matches(folded(path)) == true
+        }
+    }
+}
+
+extension Route {
+    /// Whether the route rejects requests that the other one's own settings admit.
+    fileprivate func addsProtection(to other: Route, in listener: Listener) -> Bool {
+        guard protection == .authentication else { return protection != nil }
+        return self.authentication != other.authentication
+            && !(other.authenticates && self.authentication == listener.defaultAuthentication)
+    }
+
+    private var indexFileNames: [String] {
+        (self.staticFiles?.indexFileNames ?? []) + (self.fastCGIByPool.isEmpty ? [] : [ScriptRule.indexFileName])
+    }
+
+    /// The files that the route serves for paths without a file.
+    private var fallbackFiles: [String] {
+        (self.staticFiles?.tryPaths.filter { $0.hasPrefix("/") && !$0.contains(Files.pathVariable) } ?? [])
+            + self.fastCGIByPool.values.compactMap(\.rule.fallback)
+    }
+
+    fileprivate var namedFiles: [String] { indexFileNames.map { "/" + $0 } + fallbackFiles }
+
+    /// Returns other paths for which the route serves a file.
+    fileprivate func aliases(of file: String) -> [String] {
+        let suffixes: [String] = (self.staticFiles?.tryPaths ?? []).filter { $0.hasPrefix(Files.pathVariable + ".") }
+            .map { String($0.dropFirst(Files.pathVariable.count)) }
+        let endings: [String] = indexFileNames.filter { file.hasSuffix("/" + $0) } + suffixes.filter(file.hasSuffix)
+        return endings.map { String(file.dropLast($0.count)) }
+            + (fallbackFiles.contains(file) ? [match.literalPath ?? "/"] : [])
+    }
+}
+
+extension Route.Match {
+    fileprivate var literalPath: String? {
+        switch path {
+        case .exact(let text), .prefix(let text), .startsWith(let text): text
+        case .regex, nil: nil
+        }
+    }
+
+    /// Paths that an earlier route matches if it leaves none to this condition.
+    fileprivate var samplePaths: [String] {
+        let arbitrary: String = "X 0/~y.z"
+        switch path {
+        case .exact(let text): return [text]
+        case .prefix(let text): return [text, text + "/" + arbitrary]
+        case .startsWith(let text): return [text, text + arbitrary]
+        case .regex(let regex):
+            let start = String(decoding: RegexLiteralPrefix.extract(from: regex, isUnanchored: false), as: UTF8.self)
+            return [start, start + arbitrary]
+        case nil: return ["/", "/" + arbitrary]
+        }
+    }
+
+    /// Whether a request could have a host and a method of both conditions.
+    fileprivate func mayOverlap(_ other: Self) -> Bool {
+        (hosts.isEmpty || other.hosts.isEmpty || hosts.contains { other.hosts.contains(where: $0.overlaps) })
+            && (methods.isEmpty || other.methods.isEmpty || methods.contains(where: other.methods.contains))
+    }
+}
