@@ -12,7 +12,7 @@
 #   - Timers longer than the run: tombstones of overrides and the split cookie (a year), saturated uptimes (49.7 days), and the removal
 #     of an on-demand certificate (30 days after its expiry).
 #   - Timers that need a lasting fault: ACME's Retry-After and stalled orders, expired CRLs, held DNS results, log reminders, address
-#     families, keep-alive suspension and QUIC's MTU fallback.
+#     families, keep-alive suspension, QUIC's MTU fallback, and a single_active pool's pause, its stop and the expiry of its stored hosts.
 #   - Timers that run without a visible effect here: TLS ticket keys, QUIC address tokens, ban escalation and the watch of a rollout.
 #   - The hour for which a crash is listed, which checks/crashes covers.
 #   - Kubernetes, Docker and systemd; kernel timers and file times, which stay real.

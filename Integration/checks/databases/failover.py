@@ -74,17 +74,20 @@ class Writers:
         return self.writes[-1][2]
 
 
-def check_partition(writers: Writers, server: str) -> None:
-    """Enables the manual's quorum, and cuts one node off from the others and from the writer."""
+def enable_quorum() -> None:
     (setting,) = set(re.findall(r"single_active: \{quorum: \d\}", PAGE.read_text()))
     for node in NODES:
         path = Path(f"{node}.yaml")
         path.write_text(path.read_text().replace("single_active: true", setting))
         command(node, "reload")
+
+
+def check_partition(writers: Writers, server: str, reason: str) -> None:
+    """Cuts one node off from the others and from the writer."""
     writers.wait()
     lonely, *majority = NODES
     LAN.separate([lonely], [*majority, server])
-    until("the loss of the quorum", lambda: "no quorum: 1 of the required 2 hosts" in command(lonely, "pools"))
+    until("the loss of the quorum", lambda: f"no quorum: {reason}" in command(lonely, "pools"))
     start = len(writers.writes)
     until("the partition", lambda: command(lonely, "members").count("dead") == len(majority))
     for _ in range(3):
@@ -99,10 +102,13 @@ def check_database(database: Database) -> None:
     nodes, writers = start_nodes(), Writers(database)
     first = writers.wait()
     database.crash(first)
+    crashed_at = time.monotonic()
+    until("the failover", lambda: writers.writes[-1][2] != first)
+    seconds = time.monotonic() - crashed_at
     second = writers.wait(excluding=first)
     expected = [first, second]
     shown = f"{second}:{database.port} (reason: failed"
-    check(all(shown in command(node, "status") for node in NODES), "all nodes report the failover")
+    check(all(shown in command(node, "status") for node in NODES), f"all nodes report the failover, which took {seconds:.1f} s")
     database.start(first)
     database.wait_for(first)
     check(writers.wait() == second, "the old primary returns without a failback")
@@ -115,7 +121,9 @@ def check_database(database: Database) -> None:
         command(NODES[-1], "drain", f"{POOL}/{second}:{database.port}")
         check(writers.wait(excluding=second) == first, "a drain moves all nodes to the first healthy server")
         expected.append(first)
-    check_partition(writers, expected[-1])
+    check_partition(writers, expected[-1], "only 1 of 3 hosts and 2 of 3 servers respond")
+    enable_quorum()
+    check_partition(writers, expected[-1], "1 of the required 2 hosts")
     writes = sorted(writers.writes)
     servers = [server for server, _ in itertools.groupby(server for _, _, server in writes)]
     check(servers == expected, f"one server at a time gets writes: {servers[:6]}")

@@ -112,6 +112,7 @@ class Round:
     state: SharedState
     # When a writer failed or was drained.
     switched_at: float = math.inf
+    has_drain: bool = False
 
     @property
     def has_switch(self) -> bool:
@@ -124,9 +125,14 @@ def overlaps(cluster, round, pool):
     return [(a, b) for a, b in itertools.permutations(sessions, 2) if a.server != b.server and a.first < b.last and b.first < a.last][:1]
 
 
-def a_connected_cluster_has_one_writer(cluster, round):
-    is_excused = round.impact.is_partition and round.has_switch or round.impact.invites_failover
-    return not is_excused and overlaps(cluster, round, "db")
+def the_default_rule_keeps_one_writer(cluster, round):
+    """A drain lets a minority do without the server that it has lost, and 0.6.0 turns the rule off."""
+    impact = round.impact
+    is_drain_of_lost_server = round.has_drain and impact.invites_failover and not impact.replaces_writers
+    has_old_member = any(node.is_old for node in cluster.nodes + cluster.departed)
+    is_protected = impact.stops_minority and not is_drain_of_lost_server and not has_old_member
+    may_diverge = impact.is_partition and round.has_switch or impact.invites_failover
+    return (is_protected or not may_diverge) and overlaps(cluster, round, "db")
 
 
 def a_quorum_always_has_one_writer(cluster, round):
@@ -279,7 +285,7 @@ def no_rollout_outlives_a_crash_or_its_canary(cluster: Cluster, round: Round) ->
     return [rollout for rollout in rollouts(cluster, round) if rollout.is_committed and had_to_fail(rollout)]
 
 
-HISTORY = [a_connected_cluster_has_one_writer, a_quorum_always_has_one_writer, a_healthy_writer_keeps_its_sessions]
+HISTORY = [the_default_rule_keeps_one_writer, a_quorum_always_has_one_writer, a_healthy_writer_keeps_its_sessions]
 HISTORY += [max_connections_holds, responses_match_requests, no_post_runs_twice, confirmed_purges_hold, no_node_crashes]
 HISTORY += [no_client_is_served_without_the_state, no_commit_is_undone, lifted_bans_and_drains_never_return, a_join_leaves_nodes_ready]
 HISTORY += [good_rollouts_are_committed, no_rollout_outlives_a_crash_or_its_canary]

@@ -88,7 +88,7 @@ class Node:
         self.process: subprocess.Popen[bytes]
         self.bad_exits = []
         self.pools = {
-            "db": pool("abc", DATABASE_PORT, single_active=True, on_down="close", critical=True),
+            "db": pool("abc", DATABASE_PORT, single_active=cluster.single_active, on_down="close", critical=True),
             "limited": pool("x", WEB_PORT, max_connections=MAX_CONNECTIONS),
             "web": pool("xy", WEB_PORT, algorithm="least_connections"),
             "quorum": pool("abc", DATABASE_PORT, single_active={"quorum": cluster.quorum}, on_down="close"),
@@ -186,7 +186,18 @@ class Cluster:
     A cluster that changes hosts has spare addresses, and accepts rollouts.
     """
 
-    def __init__(self, program, node_count, host_count, quorum, old_program=None, old=None, changes_hosts=False, seeding=Seeding.ALL_HOSTS):
+    def __init__(
+        self,
+        program,
+        node_count,
+        host_count,
+        quorum,
+        old_program=None,
+        old=None,
+        changes_hosts=False,
+        seeding=Seeding.ALL_HOSTS,
+        single_active=True,
+    ):
         self.program, self.old_program, self.changes_hosts, self.seeding = program, old_program, changes_hosts, seeding
         # An expired timeout excuses a node, so joins get more than the default in case the machine is slow.
         self.join_timeout = 30 if changes_hosts or seeding is not Seeding.ALL_HOSTS else 10
@@ -194,7 +205,7 @@ class Cluster:
         self.lan = Lan(addresses, [CLIENT, VISITOR, OFFENDER, *SERVERS.values()])
         self.servers = {name: Server(name, address) for name, address in SERVERS.items()}
         self.clients = Clients()
-        self.quorum = quorum
+        self.quorum, self.single_active = quorum, single_active
         # The values that operators have set, by (pool, backend, key).
         self.overrides = {}
         self.is_banned = False

@@ -19,6 +19,10 @@ class Impact:
     is_partition: bool = False
     # Whether one side has a reason to choose another backend by itself.
     invites_failover: bool = False
+    # Whether the nodes that are cut off must stop without a `quorum` setting, since they are paused or lose a server too.
+    stops_minority: bool = False
+    # Whether most hosts lose the writers.
+    replaces_writers: bool = False
     keeps_limit: bool = False
     # Whether hosts join and none fails, so that ready nodes stay ready.
     is_join: bool = False
@@ -66,20 +70,32 @@ def crash_all(cluster, _):
 
 def pause(cluster, node):
     node.process.send_signal(signal.SIGSTOP)
-    yield Impact([node.host], [node], is_partition=True)
+    yield Impact([node.host], [node], is_partition=True, stops_minority=True)
     node.process.send_signal(signal.SIGCONT)
 
 
+def largest_minority(cluster, node):
+    return [node.host, *cluster.hosts_except(node.host)][: (len(cluster.hosts) - 1) // 2]
+
+
 def split(cluster, node):
-    """Separates the largest possible minority from the other hosts and from the writers."""
-    side = [node.host, *cluster.hosts_except(node.host)][: (len(cluster.hosts) - 1) // 2]
+    """Separates a minority from the other hosts and from the writers."""
+    side = largest_minority(cluster, node)
     cluster.lan.separate(side, cluster.hosts_except(*side) + list({SERVERS[name] for name in cluster.writers().values()}))
-    yield Impact(side, is_partition=True, invites_failover=True)
+    yield Impact(side, is_partition=True, invites_failover=True, stops_minority=True)
+
+
+def split_with_writers(cluster, node):
+    """Separates a minority and the writers from the other hosts and database servers."""
+    side, writers = largest_minority(cluster, node), set(cluster.writers().values())
+    cluster.lan.separate(side, cluster.hosts_except(*side) + [SERVERS[name] for name in set("abc") - writers])
+    cluster.lan.separate([SERVERS[name] for name in writers], cluster.hosts_except(*side))
+    yield Impact(side, is_partition=True, invites_failover=True, stops_minority=True, replaces_writers=True)
 
 
 def unplug(cluster, node):
     cluster.lan.separate([node.host], [*cluster.hosts_except(node.host), *SERVERS.values()])
-    yield Impact([node.host], is_partition=True)
+    yield Impact([node.host], is_partition=True, stops_minority=True)
 
 
 def cut_link(cluster, node):
@@ -119,7 +135,7 @@ def lose_route(cluster, node):
 
 
 FAULTS = [calm, crash, replace, leave, boot_without_peers, crash_all, pause, split, unplug, cut_link]
-FAULTS += [block_inbound, block_outbound, block_udp, block_tcp, lose_packets, lose_route]
+FAULTS += [block_inbound, block_outbound, block_udp, block_tcp, lose_packets, lose_route, split_with_writers]
 
 
 # An event gets a running node, and the active backends from before the fault.

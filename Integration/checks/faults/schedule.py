@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from checkers import HISTORY, IDLE, STATE, Round, has_timed_out
 from cluster import CLUSTER_PORTS, SERVERS, Cluster, Node, Seeding, longest_cpu_wait
-from faults import CHANGES, FAULTS, SWITCHES, Impact, raise_weight
+from faults import CHANGES, FAULTS, SWITCHES, Impact, drain_writer, raise_weight
 from rollouts import Departure, Rollout, roll_out
 from scenarios import QUORUM, Plan, changing_hosts, returning_seed_host
 from traffic import ERRORS, OFFENDER, PATIENCE_SECONDS, in_background
@@ -78,7 +78,9 @@ def run_round(cluster, plan, rng):
     steps = plan.fault(cluster, victim, **plan.arguments)
     cluster.servers["x"].peak = 0
     impact = next(steps)
-    round = Round(started_at, writers, impact, state)
+    round = Round(started_at, writers, impact, state, has_drain=drain_writer in events)
+    if impact.replaces_writers:
+        round.switched_at = started_at
     release.set()
     purges = [in_background(cluster.purge, node, rng.uniform(0, seconds)) for node in cluster.nodes]
     running = [node for node in cluster.nodes if node not in impact.stopped]
@@ -87,7 +89,7 @@ def run_round(cluster, plan, rng):
         time.sleep(rng.uniform(0, seconds / 4))
         node = rng.choice(running)
         if event in SWITCHES:
-            round.switched_at = time.monotonic()
+            round.switched_at = min(round.switched_at, time.monotonic())
         event(cluster, node, writers)
         story.append(f"{event.__name__} at {node}")
     time.sleep(max(0, started_at + seconds - time.monotonic()))
@@ -150,7 +152,7 @@ def run_return_seed(seed: int) -> None:
 
 def sabotage():
     """Breaks every promise in the real cluster, while the checkers believe that nothing happens."""
-    cluster = Cluster(APUS, 3, 3, quorum=1, changes_hosts=True)
+    cluster = Cluster(APUS, 3, 3, quorum=1, changes_hosts=True, single_active={"quorum": "off"})
     require("the nodes start", settle(lambda: state_violations(cluster, STATE)))
     first, second, last = cluster.nodes
     for _ in range(2):
