@@ -1,3 +1,4 @@
+import FoundationEssentials
 import TestTraits
 import Testing
 
@@ -66,6 +67,41 @@ struct SingleActiveTests {
             _ = try await node.put("/v1/pools/\(pool)/backends/b", #"{"drain": true}"#)
             #expect(try old.isReset())
             #expect(try node.client().line() == "b")
+        }
+    }
+
+    @Test func a_node_that_misses_a_saved_host_and_most_servers_stops_and_says_why() async throws {
+        let backends = try [Backend.lineEcho("a"), Backend.refusing(), Backend.refusing()]
+        let servers = zip(["a", "b", "c"], backends).map { "{name: \($0), address: '\($1.address)'}" }
+        let keys = "single_active: true, health_check: {type: tcp, interval: 100ms}, queue: {timeout: 60s}"
+        let pools = "pools: {main: {\(keys), backends: [\(servers.joined(separator: ", "))]}}"
+        let lost = #"apus_pool_quorum_lost{pool="main"}"#
+        try await withCluster(pools: pools, listener: "protocol: tcp", stopping: backends) { cluster async throws in
+            let nodes = [try await cluster.start("one", host: "1"), try await cluster.start("two", host: "2")]
+            for node in nodes { #expect(try node.client().line() == "a") }
+            for node in nodes.reversed() {
+                await node.beginShutdown()
+                try node.untilEnded()
+            }
+            let log = try cluster.write("access.log", "")
+            let two = try await cluster.start(
+                "two",
+                host: "2",
+                keys: "insecure: true, join_timeout: 100ms",
+                pools: "\(pools)\nlog: {access: '\(log)'}",
+                waitsUntilReady: false
+            )
+            try await two.until(lost, is: 1)
+            #expect(try await two.admin("/v1/pools").text.contains("only 1 of 2 hosts and 1 of 3 servers respond"))
+            #expect((try? two.client().line()) == nil)
+            _ = try await two.put("/v1/pools/main/backends/c", #"{"drain": true}"#)
+            try await two.until(lost, is: 0)
+            try await two.until(metric("a", "initial"), is: 1)
+            #expect(try two.client().line() == "a")
+            await two.beginShutdown()
+            try two.untilEnded()
+            let lines = try String(contentsOfFile: log, encoding: .utf8).split(separator: "\n")
+            #expect(lines.map { $0.contains("respond for single_active.quorum") } == [true, false])
         }
     }
 
