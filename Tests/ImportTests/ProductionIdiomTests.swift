@@ -45,6 +45,7 @@ import Testing
                 "if (-f /off) { set $m 1; } if ($request_method = GET) { set $m 0; } if ($m) { return 503; } \(root)",
                 "{methods: GET, file_exists: /off} rewrite"
             ),
+            ("location /a/ { if (!-f /on) { return 403; } \(proxy) }", "basic_auth: off"),
             ("set $args $args&a=1; \(root)", #"query: "${query}&a=1""#),
             ("more_clear_headers X-A; \(root)", "remove: X-A"),
             (

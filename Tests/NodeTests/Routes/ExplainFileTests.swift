@@ -29,6 +29,16 @@ struct ExplainFileTests {
         return try await explain("http://a/", listeners: listener, headers: headers)
     }
 
+    @Test("the protection of another route is listed", arguments: [true, false])
+    func protections(denies: Bool) async throws {
+        let keys = denies ? "respond: {status: 403}" : "basic_auth: {users: {ann: '{PLAIN}a'}}, pool: a"
+        let listener = "web: {socket: http, routes: [{match: {path: /admin}, \(keys)}, {pool: a}]}"
+        let report = try await explain("http://a/Admin/", listeners: listener)
+        #expect(report.route?.number == 2 && report.status == (denies ? 403 : nil))
+        #expect(report.filters.map(\.name) == ["protection"] + (denies ? [] : ["basic_auth"]))
+        #expect(report.filters.first?.result == "route #1 protects another spelling of this path")
+    }
+
     @Test(
         "a skipped route names its failed condition",
         arguments: [

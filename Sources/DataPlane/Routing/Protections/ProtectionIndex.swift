@@ -20,7 +20,9 @@ final class ProtectionIndex: Sendable {
     let allRoutes: RouteIndex
 
     /// Returns nil if no route is protected or a fallback.
-    init?(_ routes: [Route], compiled: [CompiledRoute]) {
+    ///
+    /// Only the routes of the configuration file (`isStatic`) can hide each other.
+    init?(_ routes: [Route], compiled: [CompiledRoute], isStatic: Bool) {
         let protections: [Route.Protection?] = routes.map(\.protection)
         guard protections.contains(where: { $0 != nil }) || routes.contains(where: \.isFallback) else { return nil }
         let paths: [LenientPath] = routes.indices.map {
@@ -38,7 +40,8 @@ final class ProtectionIndex: Sendable {
         for route in protected where !routes[route].match.acceptsAllPaths { prefilter.add(paths[route]) }
         (self.paths, self.protections, self.prefilter) = (paths, protections, prefilter)
         (self.protectedRoutes, self.allRoutes) = (index(of: protected), index(of: Array(routes.indices)))
-        self.mayHide = Self.findHidingRoutes(routes, paths: paths, protections: protections)
+        self.mayHide =
+            isStatic ? Self.findHidingRoutes(routes, paths: paths, protections: protections) : routes.map { _ in false }
     }
 
     /// Marks the fallbacks, and the routes whose host and directory contain those of a later protected route.

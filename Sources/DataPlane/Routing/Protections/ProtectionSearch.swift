@@ -51,6 +51,9 @@ package struct ProtectionSearch {
         static func < (one: Self, other: Self) -> Bool { (one.rank, one.index) < (other.rank, other.index) }
     }
 
+    /// The work that is charged to the request's CPU budget for comparing a path with a route.
+    private static let stepsPerRoute: Int = 64
+
     private let request: RequestView
     private let body: RequestBodyView
     private let budget: RuleMatchingCPUBudget
@@ -109,8 +112,8 @@ package struct ProtectionSearch {
         var others: [Entry]?
         for entry in self.candidates(for: subject.indexKey, in: \.protections?.protectedRoutes) {
             guard entry != self.matched, self.isInScope(entry, alias: alias),
-                let distance = self.distance(of: entry, to: subject),
-                self.isInEffect(entry, alias: alias, subject: subject), self.meetsConditions(of: entry) != false
+                let distance = self.distance(of: entry, to: subject), self.matchesHead(entry),
+                self.isInEffect(entry, alias: alias, subject: subject), self.matchesBody(entry) != false
             else { continue }
             let denies: Bool = entry.protection != .authentication
             if denies, let part = alias?.routePart, self.distance(of: entry, to: LenientPath.Subject(part)) != nil {
@@ -141,7 +144,7 @@ package struct ProtectionSearch {
     }
 
     /// Whether the order of the routes lets a protection apply; an earlier route is otherwise an exception to it.
-    private mutating func isInEffect(_ entry: Entry, alias: PathAlias?, subject: LenientPath.Subject) -> Bool {
+    private func isInEffect(_ entry: Entry, alias: PathAlias?, subject: LenientPath.Subject) -> Bool {
         if entry < self.matched { return true }
         if self.regular != self.matched {
             let (route, fallback): (Route, Route) = (entry.route, self.matched.route)
@@ -156,7 +159,8 @@ package struct ProtectionSearch {
             }
             if self.regular.map({ entry <= $0 }) ?? true { return true }
         }
-        guard let regular = self.regular, self.haveSameOwner(regular, entry) else { return false }
+        // Dynamic routes are sorted by specificity, and a tenant's later route must not see another's requests.
+        guard let regular = self.regular, entry.rank == 0 else { return false }
         // A route for all of `/index.php/…` is no exception for each page of the application.
         if let script = alias?.frontController, self.distance(of: entry, to: self.path) == nil,
             self.distance(of: regular, to: LenientPath.Subject(script + [LenientPath.slash])) == .exact
@@ -202,7 +206,7 @@ package struct ProtectionSearch {
                 !own.coversIgnoringHostAndPath(other) || !own.coversHosts(of: other)
             else { return false }
         }
-        return self.meetsConditions(of: entry) == true
+        return self.matchesHead(entry) && self.matchesBody(entry) == true
     }
 
     private mutating func findRegularRoute() {
@@ -212,7 +216,7 @@ package struct ProtectionSearch {
             else { continue }
             let route: Route = entry.route
             guard !route.match.dependsOnState, route.servesContent || entry.protection == .denial else { continue }
-            if self.meetsConditions(of: entry) == true { return self.regular = entry }
+            if self.matchesHead(entry), self.matchesBody(entry) == true { return self.regular = entry }
             self.hasAllowList = self.hasAllowList || route.servesContent
         }
     }
@@ -223,14 +227,6 @@ package struct ProtectionSearch {
     private func covers(_ wider: Entry, _ narrower: Entry) -> Bool {
         wider.route.match.coversIgnoringHostAndPath(narrower.route.match)
             && wider.path.covers(narrower.path, self.context(for: wider))
-    }
-
-    /// Whether both routes come from the configuration file, or from one container or Kubernetes object.
-    ///
-    /// A tenant's later route must not reject or see the requests of another's.
-    private func haveSameOwner(_ one: Entry, _ other: Entry) -> Bool {
-        one.rank == 0 || other.rank == 0
-            ? one.rank == other.rank : one.route.source.displayText == other.route.source.displayText
     }
 
     // MARK: Matching
@@ -249,15 +245,21 @@ package struct ProtectionSearch {
     }
 
     private func distance(of entry: Entry, to subject: LenientPath.Subject) -> LenientPath.Distance? {
-        entry.path.distance(to: subject, self.context(for: entry, readsAttributes: false))
+        let context: RouteMatchContext = self.context(for: entry)
+        return context.tryChargeCPUBudget(comparisons: Self.stepsPerRoute)
+            ? entry.path.distance(to: subject, context) : nil
     }
 
-    /// Whether the request meets a route's conditions besides host and path; nil if that depends on the unread body.
-    private mutating func meetsConditions(of entry: Entry) -> Bool? {
-        let context: RouteMatchContext = self.context(for: entry, readsAttributes: true)
-        guard entry.compiled.firstFailedConditionAfterPath(context) == nil,
-            let result = entry.compiled.matchBody(context)
-        else { return false }
+    /// Whether the request meets a route's conditions besides host, path and body.
+    private func matchesHead(_ entry: Entry) -> Bool {
+        entry.compiled.firstFailedConditionAfterPath(self.context(for: entry, readsAttributes: true)) == nil
+    }
+
+    /// Whether the request meets a route's body condition; nil if the body is unread.
+    private mutating func matchesBody(_ entry: Entry) -> Bool? {
+        guard let result = entry.compiled.matchBody(self.context(for: entry, readsAttributes: true)) else {
+            return false
+        }
         if result.isMatch { return true }
         self.needsBody = true
         return nil

@@ -77,7 +77,7 @@ package final class CompiledRouteGroup: Sendable {
         let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skipWhenClientTLSEquals == nil
         self.catchAllTarget = isCatchAll ? compiled.first?.target : nil
         self.routeIndex = RouteIndex(compiled, hosts: routes.map(\.match.hosts), paths: compiled.map(\.path))
-        self.protections = ProtectionIndex(routes, compiled: compiled)
+        self.protections = ProtectionIndex(routes, compiled: compiled, isStatic: group == 0)
     }
 
     /// Whether any route for this host reads or rewrites the request path.

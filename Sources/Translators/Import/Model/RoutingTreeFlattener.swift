@@ -153,11 +153,22 @@ struct RoutingTreeFlattener {
         guard let state, remainingStateSplits > 0, matchesAllRequests(steps[...]) else { return nil }
         var inner: Self = self
         inner.remainingStateSplits -= 1
-        return inner.routes(
+        var inState: [ImportedRoute] = inner.routes(
             of: steps.map { $0.assuming(state, is: true) },
             within: .all([requirement, .condition(state)])
         )
-            + inner.routes(of: steps.map { $0.assuming(state, is: false) }, within: requirement)
+        let others: [ImportedRoute] = inner.routes(of: steps.map { $0.assuming(state, is: false) }, within: requirement)
+        // If the state only lifts a denial, that denial must not apply to the routes for the state.
+        guard let status = others.last?.fixedStatus, others.last?.deniesRequests == true, status < 500 else {
+            return inState + others
+        }
+        for (index, route) in inState.enumerated()
+        where (route.isProxied || route.actionSettings["files"] != nil)
+            && !InvalidSettingRemover.authSettingNames.contains(where: { route.settings[$0] != nil })
+        {
+            inState[index].settings["basic_auth"] = "off"
+        }
+        return inState + others
     }
 
     /// Flattens a group of routing steps whose shared condition has no equivalent `match`, by adding that condition to

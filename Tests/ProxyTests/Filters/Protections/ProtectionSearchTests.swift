@@ -1,0 +1,250 @@
+import TestTraits
+import Testing
+
+@Suite("Protections cover every way to their resource", .sockets, .timeLimit(.minutes(3)))
+struct ProtectionSearchTests {
+    private static let files: [String] = [
+        "/index.html", "/app.js", "/report/index.html", "/news/index.html", "/plan.html", "/plan.html.gz",
+    ]
+
+    /// Checks the result of each path; `=` stands for the pool `app` receiving the path unchanged.
+    private func check(
+        _ routes: [String],
+        listener: String = "",
+        headers: [String] = [],
+        _ expected: KeyValuePairs<String, String>,
+        sourceLocation: SourceLocation = #_sourceLocation
+    ) throws {
+        let node = try ProtectedNode(routes, listener: listener, files: Self.files)
+        for (path, result) in expected {
+            let seen = try node.fetch(path, headers)
+            #expect(seen == (result == "=" ? "app \(path)" : result), "\(path)", sourceLocation: sourceLocation)
+        }
+    }
+
+    // MARK: Spellings
+
+    @Test func caseAndFinalSlashDoNotMatter() throws {
+        let routes = [
+            "match: {path_prefix: /admin}, AUTH, pool: other", "match: {path: /Metrics}, DENY",
+            "match: {path_starts_with: /db/}, LOGIN, pool: app", "match: {path: /caf%C3%A9}, DENY",
+            "match: {path: /closed}, respond: {status: 503}", "pool: app",
+        ]
+        try self.check(
+            routes,
+            [
+                "/ADMIN/a": "401", "/%41dmin;x": "401", "//x/ADMIN": "app /x/ADMIN", "/metrics": "403",
+                "/Metrics/": "403",
+                "/db": "401", "/CAF%C3%89": "403", "/Closed": "503", "/Administration": "=", "/metrics/a": "=",
+                "/Shop/": "=",
+            ]
+        )
+        try self.check(routes, headers: [ProtectedNode.password], ["/ADMIN/a": "=", "/DB/a": "=", "/metrics": "403"])
+    }
+
+    @Test(arguments: [
+        ("/admin/.*", "/ADMIN", "/administration"), ("/(a|Admin)/.*", "/admin", "/b"), (".*[.]bak", "/a.BAK/", "/bak"),
+        (".*/", "/a/", "/a"), ("/files/[^/]+/.*", "/Files/a/b", "/files/a"), ("/a/.*[A-Z].*", "/A/B", "/a/b"),
+        ("(?!/pub/).*", "/a", "/pub/"), ("(?-i)/Admin", "/Admin/", "/admin"), ("/x|/Admin", "/admin", "/y"),
+    ])
+    func aRegexCoversOtherSpellingsAndNothingElse(regex: String, denied: String, open: String) throws {
+        try self.check(["match: {path_regex: '\(regex)'}, DENY", "pool: app"], [denied: "403", open: "="])
+    }
+
+    @Test func anExceptionStaysPublicOnlyForItsOwnContent() throws {
+        try self.check(
+            [
+                "match: {path: /admin/login}, pool: app", "match: {path_prefix: /admin/docs}, pool: other",
+                "match: {path: /admin/old}, redirect: {path: /new}", "match: {path_prefix: /admin}, AUTH, pool: app",
+                "match: {path: /Team}, pool: app", "match: {path: /team}, DENY", "pool: app",
+            ],
+            [
+                "/admin/login": "=", "/Admin/Login": "=", "/admin/docs": "other /admin/docs", "/ADMIN/docs": "401",
+                "/ADMIN/old": "401", "/Team": "=", "/TEAM": "403",
+            ]
+        )
+    }
+
+    @Test(arguments: [("192.0.2.1", "="), ("10.0.0.1", "403")])
+    func anAllowListCoversOtherSpellings(client: String, result: String) throws {
+        let allow = ["match: {path: /a, client: \(client)}, pool: app", "match: {path: /a}, DENY"]
+        try self.check(
+            allow + ["match: {path: /b, client: {not: \(client)}}, DENY", "pool: app"],
+            ["/A": result, "/B": result]
+        )
+    }
+
+    @Test func theOtherConditionsStillCount() throws {
+        let node = try ProtectedNode([
+            "match: {host: b.test, path: /a}, DENY", "match: {path: /b, methods: POST}, DENY",
+            "match: {path: /c, body: {regex: '.*drop.*'}}, DENY", "pool: app",
+        ])
+        #expect(try [node.fetch("/A"), node.fetch("/A", ["Host: b.test"])] == ["app /A", "403"])
+        #expect(try [node.fetch("/B"), node.fetch("/B", method: "POST")] == ["app /B", "403"])
+        #expect(try ["keep", "drop"].map { try node.fetch("/C", method: "POST", body: $0) } == ["app /C", "403"])
+    }
+
+    @Test func aRoutesOwnAuthenticationOverridesOnlyTheListeners() throws {
+        let routes = [
+            "match: {path: /a}, pool: app", "match: {path: /A}, pool: other, LOGIN", "basic_auth: off, pool: app",
+        ]
+        let listener = "basic_auth: {users: {bob: '{PLAIN}x'}}"
+        try self.check(
+            routes,
+            listener: listener,
+            headers: [ProtectedNode.password],
+            ["/A": "other /A", "/a/": "401", "/b": "="]
+        )
+    }
+
+    @Test func theProtectingRoutesLimitsAndIdentityApplyAndNothingIsCached() throws {
+        let node = try ProtectedNode([
+            "match: {path: /a}, AUTH, rate_limit: {requests: 2, per: 1h}, pool: app", "cache: true, pool: app",
+        ])
+        #expect(try (0..<3).map { _ in try node.fetch("/A", [ProtectedNode.password]) } == ["app /A", "app /A", "429"])
+        #expect(node.upstreamHead.lowercased().contains("x-user: ann\r\n"))
+    }
+
+    @Test(arguments: [("cors: {origins: '*'},", "", "204"), ("", "cors: {origins: '*'},", "204"), ("", "", "401")])
+    func aPreflightNeedsNoCredentialsIfApusResponds(protected: String, open: String, status: String) throws {
+        let node = try ProtectedNode(["match: {path: /a}, \(protected) AUTH, pool: app", "\(open) pool: app"])
+        let headers = ["Origin: https://b.test", "Access-Control-Request-Method: PUT"]
+        #expect(try node.fetch("/A", headers, method: "OPTIONS") == status)
+    }
+
+    @Test func aReloadAddsAndRemovesProtections() throws {
+        let node = try ProtectedNode(["pool: app"])
+        try node.reload(["match: {path: /a}, DENY", "pool: app"])
+        #expect(try node.fetch("/A") == "403")
+        try node.reload(["match: {path: /a}, pool: other", "pool: app"])
+        #expect(try node.fetch("/A") == "app /A")
+    }
+
+    @Test func aDynamicRouteCoversSpellingsButNoEarlierRoute() throws {
+        let node = try ProtectedNode(["pool: app"])
+        try node.reload(
+            ["match: {path_prefix: /own}, pool: app", "pool: app"],
+            dynamic: ["match: {path: /a}, DENY", "match: {path_prefix: /b}, pool: app"]
+                + ["/own/c", "/b/c"].map { "match: {path: \($0)}, DENY" }
+        )
+        #expect(try ["/A/", "/own/c", "/b/c"].map { try node.fetch($0) } == ["403", "app /own/c", "app /b/c"])
+    }
+
+    // MARK: Files and scripts
+
+    @Test(arguments: [("AUTH, files: DIR", "401"), ("DENY", "403")])
+    func aFileIsProtectedUnderAllItsPaths(protection: String, status: String) throws {
+        let files =
+            "files: {directory: DIR, precompressed: true, try: ['${path}', '${path}.html', '${path}/', /index.html]}"
+        let open = ["match: {path_prefix: /v}, rewrite: {path_prefix: /}, \(files)", files]
+        try self.check(
+            ["/report/index.html", "/plan.html", "/v/news/index.html"].map { "match: {path: \($0)}, \(protection)" }
+                + open,
+            [
+                "/report/": status, "/report/index": status, "/plan": status, "/plan.html.gz": status,
+                "/v/news/": status,
+                "/news/": "file /news/index.html", "/deep/link": "file /index.html",
+            ]
+        )
+        try self.check(["match: {path: /report/}, \(protection)", files], ["/report/index.html": status])
+    }
+
+    @Test func credentialsOrAnEarlierRouteOpenAnAlias() throws {
+        let routes = [
+            "match: {path: /news/}, files: DIR", "match: {path_regex: '.*html'}, AUTH, files: DIR", "files: DIR",
+        ]
+        try self.check(routes, ["/news/": "file /news/index.html", "/": "401", "/app.js": "file /app.js"])
+        try self.check(routes, headers: [ProtectedNode.password], ["/": "file /index.html"])
+    }
+
+    @Test func aScriptIsProtectedUnderAllItsPaths() throws {
+        let routes = [
+            "match: {path: /export.php}, AUTH, pool: php", "match: {path_regex: '/admin/.*[.]php'}, DENY",
+            "match: {path: /team/}, DENY", "match: {path: /staff/login}, pool: php",
+            "match: {path_prefix: /staff}, LOGIN, pool: php", "pool: php",
+        ]
+        try self.check(
+            routes,
+            [
+                "/export.php/x": "401", "/admin/": "403", "/team/index.php": "403", "/index.php/staff": "401",
+                "/index.php/STAFF/a": "401", "/index.php/staff/login": "php /index.php", "/about": "php /index.php",
+            ]
+        )
+        try self.check(routes, headers: [ProtectedNode.password], ["/export.php/x": "php /export.php"])
+        try self.check(
+            ["match: {path_prefix: /index.php}, pool: php", "match: {path: /a}, DENY", "respond: {status: 404}"],
+            ["/index.php/a": "403", "/index.php/b": "php /index.php"]
+        )
+    }
+
+    @Test(arguments: ["path_regex: '.*[.](php|html)'", "path_regex: '/index[.](php|html)'"])
+    func aDenialOfANameSparesFallbacksAndIndexes(match: String) throws {
+        try self.check(
+            ["match: {\(match)}, DENY", "files: DIR, pool: php"],
+            [
+                "/": "file /index.html", "/news/": "file /news/index.html", "/about": "php /index.php",
+                "/blog/": "php /blog/index.php", "/index.php": "403", "/index.php/a": "403",
+            ]
+        )
+        try self.check(
+            ["match: {\(match)}, DENY", "files: {directory: DIR, try: ['${path}', /index.html]}"],
+            ["/deep/link": "file /index.html"]
+        )
+    }
+
+    // MARK: Hidden routes
+
+    @Test(
+        arguments: ["path_prefix: /api", "path_starts_with: /ap", "path_regex: '/api/.*'", "path_prefix: /"],
+        ["path_prefix: /api/admin", "path: /api/admin", "path_regex: '(?i)/api/admin(/.*)?'"]
+    )
+    func aHiddenRouteStillProtects(wide: String, narrow: String) throws {
+        let routes = ["match: {\(wide)}, pool: app", "match: {\(narrow)}, AUTH, pool: other", "pool: app"]
+        try self.check(routes, ["/api/admin": "401", "/api/Admin/": "401", "/API/admin": "401", "/api/users": "="])
+        try self.check(routes, headers: [ProtectedNode.password], ["/api/admin": "="])
+    }
+
+    @Test(arguments: [
+        ("path_prefix: /a/b", "path_prefix: /a"), ("path_prefix: /a, client: 192.0.2.1", "path_prefix: /a"),
+        ("host: a.test", "path_prefix: /a"), ("methods: GET", "path_prefix: /a"),
+        ("path_regex: '.*/b'", "path_prefix: /a"),
+        ("path_regex: '/a(?!/c).*'", "path_prefix: /a"), ("path_prefix: /", "path_prefix: /"),
+        ("host: a.test", "host: a.test"), ("host: a.test, path: /a/b", "host: [a.test, b.test], path: /a/b"),
+    ])
+    func anExceptionOrAHiddenCatchAllChangesNothing(first: String, second: String) throws {
+        try self.check(["match: {\(first)}, pool: app", "match: {\(second)}, DENY"], ["/a/b": "="])
+    }
+
+    @Test func hiddenRoutesKeepTheirOwnOrder() throws {
+        try self.check(
+            [
+                "match: {path_prefix: /api, query: {beta: y}}, pool: other", "match: {path_prefix: /api}, pool: app",
+                "match: {path: /api/admin/login}, pool: app", "match: {path_prefix: /api/admin}, DENY",
+                "match: {path: /api/db, client: 192.0.2.1}, pool: app", "match: {path: /api/db}, DENY",
+            ],
+            ["/api/admin?beta=y": "403", "/api/admin/login": "=", "/api/db": "="]
+        )
+        try self.check(["match: {host: '*.test'}, pool: app", "match: {host: a.test}, AUTH, pool: app"], ["/": "401"])
+    }
+
+    @Test func aFallbackKeepsTheProtectionsOfTheRoutesThatItReplaces() throws {
+        let later = [
+            "match: {path: /shop/help}, pool: down", "match: {path_prefix: /shop}, AUTH, pool: down",
+            "match: {path: /db}, DENY", "respond: {status: 404}",
+        ]
+        let fallback = "match: {pools_down: down}"
+        try self.check(
+            ["\(fallback), pool: app"] + later,
+            ["/shop": "401", "/SHOP": "401", "/db/": "403", "/shop/help": "=", "/other": "="]
+        )
+        try self.check(["\(fallback), basic_auth: off, pool: app"] + later, ["/shop": "=", "/db": "403"])
+        try self.check(["\(fallback), respond: {status: 503}"] + later, ["/shop": "503"])
+        try self.check(["\(fallback), files: {directory: DIR, try: /plan.html}"] + later, ["/shop": "file /plan.html"])
+        try self.check(["\(fallback), pool: app", "redirect: {scheme: https}", "AUTH, pool: down"], ["/": "401"])
+        try self.check(["\(fallback), pool: app", "match: {client: 10.0.0.1}, pool: down", "DENY"], ["/": "403"])
+        try self.check(
+            ["match: {pools_down: down, path: /a}, basic_auth: off, pool: app", "match: {path: /a}, DENY"],
+            ["/a": "="]
+        )
+    }
+}
