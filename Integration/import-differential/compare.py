@@ -5,6 +5,7 @@ Even seeds generate nginx sites, and odd seeds HAProxy sites. To repeat a failur
 """
 
 import argparse
+import re
 import subprocess
 import sys
 import tempfile
@@ -13,7 +14,7 @@ from collections import Counter
 from pathlib import Path
 
 from report import Report
-from sites import Site, write_configuration
+from sites import Request, Site, write_configuration
 from traffic import Observation, connect, observe, start_backend
 
 
@@ -56,6 +57,16 @@ def observe_original_and_import(
     return expected, actual, imported
 
 
+def is_denied_by_other_route(apus: str, site: Site, request: Request, result: Observation) -> bool:
+    """Whether the response is the denial of a route that covers the path's spelling or that an earlier route hides."""
+    file = site.socket.parent / "apus.yaml"
+    listener = re.findall(r"(?m)^  ([\w-]+):$", file.read_text().partition(f"unix:{site.socket}")[0])[-1]
+    headers = [f"--header={line}" for line in request.headers.splitlines()]
+    url = f"http://{request.host}{request.path}{request.query}"
+    command = [apus, "explain", url, f"--config={file}", f"--listener={listener}", f"--method={request.method}", *headers]
+    return "backend" not in result and " protects " in subprocess.run(command, capture_output=True, text=True, check=True).stdout
+
+
 def compare(apus: str, product: str, sites: list[Site], directory: Path) -> Counter[str]:
     """Prints each site's first unreported difference, and returns the number of requests by verdict."""
     source, line_numbers = write_configuration(product, sites, directory)
@@ -66,6 +77,9 @@ def compare(apus: str, product: str, sites: list[Site], directory: Path) -> Coun
         verdicts: Counter[str] = Counter()
         for request, original, result in zip(site.requests, originals, results, strict=True):
             aspects = report.unreported_aspects(request, original, result)
+            if aspects and is_denied_by_other_route(apus, site, request, result):
+                verdicts["protected"] += 1
+                continue
             if aspects and not verdicts["unreported"]:
                 print(f"seed {site.seed}: {request}", " | ".join(site.lines), sep="\n  ")
                 for aspect in aspects:
@@ -91,7 +105,8 @@ def main() -> None:
             if seeds:
                 with tempfile.TemporaryDirectory() as name:
                     totals += compare(options.apus, product, [Site(product, seed, Path(name), ports) for seed in seeds], Path(name))
-    print(f"{options.count} sites; requests: {totals['same']} same, {totals['reported']} reported, {totals['unreported']} unreported")
+    kinds = ["same", "reported", "protected", "unreported"]
+    print(f"{options.count} sites; requests:", ", ".join(f"{totals[kind]} {kind}" for kind in kinds))
     # An import that reported every directive would otherwise pass.
     if options.count >= 100 and totals["same"] < totals.total() * 2 / 3:
         sys.exit("fewer than two thirds of the requests are served as before")
