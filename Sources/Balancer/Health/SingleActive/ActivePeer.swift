@@ -14,6 +14,8 @@ struct ActivePeer: Sendable {
     var acknowledged: UInt64 = 0
     /// When the latest request began to which the member responded.
     var reachedAt: Duration?
+    /// Until when the member may count this node's latest response as a vote.
+    var holdsVoteUntil: Duration = .zero
     /// Whether a request is in flight.
     var isSending: Bool = false
     var completedAt: Duration = .zero

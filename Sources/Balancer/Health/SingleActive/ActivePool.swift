@@ -169,8 +169,7 @@ struct ActivePool: Sendable {
     /// Whether a member that this node cannot wait for may still count votes from before the switch.
     private func mayHaveOtherWriter(in view: ActiveView) -> Bool {
         guard witnessRule.end != nil, let agreedAt else { return false }
-        return view.now < agreedAt + view.voteLifetime
-            && (view.now < view.deadMemberVotesUntil || !view.indirectMembers.isEmpty)
+        return view.now < agreedAt + view.voteLifetime && view.hasUnreachableVoteHolder
     }
 
     // MARK: The gate

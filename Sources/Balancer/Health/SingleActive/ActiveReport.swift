@@ -96,6 +96,8 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
     var relayed: [Relayed] = []
     /// In a response, the requester's pools whose claims the sender's host confirms.
     var confirmed: [String] = []
+    /// The missing members that may count a response of the sender as a vote.
+    var voteHolders: [String] = []
 
     package init() {}
 
@@ -109,5 +111,6 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
         packer.packStrings(&missing)
         packer.packList(&relayed)
         packer.packStrings(&confirmed)
+        packer.packStrings(&voteHolders)
     }
 }

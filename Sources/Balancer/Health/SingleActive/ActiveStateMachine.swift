@@ -98,10 +98,8 @@ package struct ActiveStateMachine: Sendable {
         (report.sender, self.hosts) = (local, hosts)
         for (member, peer) in peers where peer.wasListed && !others.contains(member) {
             // A member that has left or restarted has no sessions.
-            guard let heardAt = peer.heardAt, hosts[member.name] != nil,
-                !others.contains(where: { $0.name == member.name })
-            else { continue }
-            deadMemberVotesUntil = max(deadMemberVotesUntil, heardAt + ActivePeer.voteLifetime(interval: interval))
+            guard hosts[member.name] != nil, !others.contains(where: { $0.name == member.name }) else { continue }
+            deadMemberVotesUntil = max(deadMemberVotesUntil, peer.holdsVoteUntil)
         }
         peers = peers.filter { others.contains($0) || !$1.wasListed && !$1.isQuiet(interval: interval, now: now) }
         for member in others { peers[member, default: ActivePeer()].wasListed = true }
@@ -112,6 +110,8 @@ package struct ActiveStateMachine: Sendable {
     /// Handles a member's request.
     package mutating func respond(to request: ActiveReport, now: Duration) -> ActiveReport {
         receive(request, at: now)
+        let lifetime: Duration = ActivePeer.voteLifetime(interval: interval)
+        peers[request.sender]?.holdsVoteUntil = now + lifetime
         var response: ActiveReport = report
         response.relayed = peers.compactMap { request.missing.contains($0.name) ? $1.relayedReport(now: now) : nil }
         guard isVoter(now: now) else { return response }
@@ -173,6 +173,7 @@ package struct ActiveStateMachine: Sendable {
         var new: ActiveReport = report
         (new.entries, new.isVoter) = (inputs.compactMap { states[$0.pool]?.entry }, isVoter(now: now))
         new.missing = peers.compactMap { $1.failingSince == nil ? nil : $0.name }.sorted()
+        new.voteHolders = peers.filter { $1.failingSince != nil && $1.holdsVoteUntil > now }.keys.map(\.name).sorted()
         if new != report { new.sequence += 1 }
         report = new
         let due: [ActiveReport.Member] = peers.filter {
@@ -237,7 +238,9 @@ package struct ActiveStateMachine: Sendable {
             unreachable: peers.keys.filter { reachable[$0] == nil }.map(\.name),
             hasPeers: !peers.isEmpty,
             voteLifetime: ActivePeer.voteLifetime(interval: interval),
-            deadMemberVotesUntil: deadMemberVotesUntil
+            hasUnreachableVoteHolder: now < deadMemberVotesUntil
+                || !Set(reachable.values.flatMap { $0.report?.voteHolders ?? [] })
+                    .isSubset(of: reachable.keys.map(\.name) + [report.sender.name])
         )
         for input in inputs {
             guard let local = states[input.pool]?.entry else { continue }

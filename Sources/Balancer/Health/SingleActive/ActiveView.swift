@@ -35,8 +35,8 @@ struct ActiveView {
     let hasPeers: Bool
     /// See ``ActivePeer/voteLifetime(interval:)``.
     let voteLifetime: Duration
-    /// Until when a member that gossip has declared dead may count this node's responses.
-    let deadMemberVotesUntil: Duration
+    /// Whether a member that this node cannot wait for may count a vote of this node or of a reachable member.
+    let hasUnreachableVoteHolder: Bool
     /// The other members, oldest first.
     var others: [Other] = []
     /// The names of the reachable members whose reports lack the pool.
@@ -48,11 +48,6 @@ struct ActiveView {
     var hasMajority: Bool { reachableHostCount * 2 > knownHostCount }
     /// Whether this node may be the one that has lost its network.
     var isIsolated: Bool { !hosts.isEmpty && (others.isEmpty || !hasMajority) }
-
-    /// The names of the members that only others reach.
-    var indirectMembers: Set<String> {
-        Set(others.flatMap { $0.entry.side?.partners ?? [] }).subtracting(others.map(\.member.name) + [local.name])
-    }
 
     /// Returns until when each of these hosts counts as responding.
     func voteExpiries(of names: [String]) -> [Duration] {
@@ -69,8 +64,9 @@ struct ActiveView {
     func voters(with entry: ActiveReport.Entry) -> [(entry: ActiveReport.Entry, host: String)] {
         let present: [(entry: ActiveReport.Entry, host: String)] = [(entry, host)] + others.map { ($0.entry, $0.host) }
         guard let target = entry.choice?.target else { return present }
-        return present
-            + indirectMembers.map { (ActiveReport.Entry(votes: [ActiveReport.Vote(target, .up)]), hosts[$0] ?? $0) }
+        let absent: Set<String> = Set(others.flatMap { $0.entry.side?.partners ?? [] })
+            .subtracting(others.map(\.member.name) + [local.name])
+        return present + absent.map { (ActiveReport.Entry(votes: [ActiveReport.Vote(target, .up)]), hosts[$0] ?? $0) }
     }
 
     /// Returns why members may not be using the chosen backend, by member name.
