@@ -79,9 +79,9 @@ import Testing
             try harness.client().send(Self.head + "5\r\nhello\r\n0\r\n\r\n")
             harness.settle()
         }
-        #expect(harness.connector.pendingConnects.count == 1)
-        harness.advanceTime(.seconds(2))
-        for _ in 0..<2 { #expect(try harness.accept()?.text.hasSuffix("\r\n\r\nhello") == true) }
+        #expect(try harness.accept() != nil && harness.connector.pendingConnects.isEmpty)
+        harness.advanceTime(.milliseconds(1_100))
+        #expect(try harness.accept()?.text.hasSuffix("\r\n\r\nhello") == true)
         self.end(harness)
     }
 

@@ -178,7 +178,14 @@ struct JSONScanner {
         guard end < bytes.count else { return end }
         switch bytes[end] {
         case UInt8(ascii: "\""): self.endString()
-        case UInt8(ascii: "\\"): self.state = .escape
+        case UInt8(ascii: "\\"):
+            var tokenizer = JSONTokenizer(bytes: bytes, position: end + 1)
+            if let scalar = tokenizer.parseEscape() {
+                if self.isCapturing { for unit in scalar.utf8 { self.token.append(unit) } }
+                return tokenizer.position
+            }
+            // The escape is invalid, or continues in the next chunk.
+            self.state = .escape
         default: self.state = .failed
         }
         return end + 1

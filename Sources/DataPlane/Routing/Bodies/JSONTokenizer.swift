@@ -131,14 +131,13 @@ struct JSONTokenizer {
     }
 
     private mutating func parseHexCodeUnit() -> UInt32? {
-        let digits = self.bytes.dropFirst(self.position).prefix(4)
-        guard digits.count == 4 else { return nil }
         var value: UInt32 = 0
-        for byte in digits {
-            guard let digit = URLEncodedFormScanner.hexValue(byte) else { return nil }
+        let end: Int = self.position + 4
+        while self.position < end {
+            guard let digit = URLEncodedFormScanner.hexValue(self.nextByte) else { return nil }
             value = value << 4 | UInt32(digit)
+            self.position += 1
         }
-        self.position += 4
         return value
     }
 }

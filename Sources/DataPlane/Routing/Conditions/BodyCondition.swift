@@ -65,7 +65,7 @@ final class BodyCondition: Sendable {
         case .unread: return self.mayMatch(request) ? .needsBody : .fails
         case .scanned(let scan): return self.mayMatch(request) ? scan.result(of: self, request) : .fails
         case .whole(let body):
-            guard body.count <= self.maxBodySize, self.mayMatch(request) else { return .fails }
+            guard body.count <= self.maxBodySize, self.acceptsType(of: request) else { return .fails }
             return self.matches(body, request) ? .matches : .fails
         }
     }
@@ -73,6 +73,10 @@ final class BodyCondition: Sendable {
     /// Whether the request's `Content-Length` and `Content-Type` allow a match.
     private func mayMatch(_ request: RouteMatchContext) -> Bool {
         if case .length(let length) = request.parser.request.framing, length > UInt64(self.maxBodySize) { return false }
+        return self.acceptsType(of: request)
+    }
+
+    private func acceptsType(of request: RouteMatchContext) -> Bool {
         if case .form = self.source { return request.attributeCache.isURLEncodedForm(request) }
         return true
     }
