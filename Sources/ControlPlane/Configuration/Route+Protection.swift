@@ -4,14 +4,14 @@ extension Route {
         case authentication
         /// A fixed response with a status from 400 to 499.
         case denial
-        /// A fixed 501 or 503, which imports, labels and Ingresses use in place of rules that Apus cannot apply.
+        /// A fixed 503, which labels and Ingresses use in place of access rules that Apus cannot apply.
         case closure
     }
 
     package var protection: Protection? {
         if case .respond(let response) = self.target, self.staticFiles == nil {
             if (400..<500).contains(response.status) { return .denial }
-            if [501, 503].contains(response.status), !self.match.dependsOnState { return .closure }
+            if response.status == 503, !self.match.dependsOnState { return .closure }
         }
         return self.authenticates ? .authentication : nil
     }

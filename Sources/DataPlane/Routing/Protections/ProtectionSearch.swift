@@ -119,6 +119,7 @@ package struct ProtectionSearch {
             if denies, let part = alias?.routePart, self.distance(of: entry, to: LenientPath.Subject(part)) != nil {
                 continue
             }
+            if distance == .finalSlash, self.isLeftOutOfDirectory(entry, subject) { continue }
             others = others ?? self.candidates(for: subject.indexKey, in: \.protections?.allRoutes)
             let isExempt: Bool = (others ?? []).prefix { $0 < entry }.contains {
                 self.isException($0, to: entry, for: subject, within: min(distance, .letterCase))
@@ -139,7 +140,9 @@ package struct ProtectionSearch {
 
     /// Rules out most protections by their position alone.
     private func isInScope(_ entry: Entry, alias: PathAlias?) -> Bool {
-        if entry < self.matched { return !entry.route.match.acceptsAllPaths }
+        if entry < self.matched {
+            return !entry.route.match.acceptsAllPaths && (alias == nil || entry.protection != .closure)
+        }
         return entry.protection != .closure && (self.matched.mayHide || alias?.frontController != nil)
     }
 
@@ -173,6 +176,21 @@ package struct ProtectionSearch {
         let path: Route.Path? = regular.route.match.path
         return self.candidates(for: subject.path, in: \.routeIndex).contains {
             regular < $0 && $0 < entry && $0.mayHide && $0.route.match.path == path && self.hides($0, entry)
+        }
+    }
+
+    /// Whether a protection of `/dir` only returns that path to the rule outside the matched route for `/dir/`.
+    ///
+    /// Imports write such a route for nginx's `location /dir/`, because a `path_prefix` also matches `/dir`.
+    private func isLeftOutOfDirectory(_ entry: Entry, _ subject: LenientPath.Subject) -> Bool {
+        let start: [UInt8] = self.matched.path.start
+        guard subject.path == start + [LenientPath.slash] || subject.path == start && start.last == LenientPath.slash
+        else { return false }
+        let route: Route = entry.route
+        if case .respond(let response) = route.target, response.status == 404, route.staticFiles == nil { return true }
+        return self.candidates(for: subject.indexKey, in: \.protections?.protectedRoutes).contains {
+            self.matched < $0 && $0.route.target == route.target && $0.route.authentication == route.authentication
+                && self.distance(of: $0, to: subject) == .exact
         }
     }
 

@@ -74,6 +74,21 @@ struct ProtectionSearchTests {
         )
     }
 
+    @Test(arguments: [
+        ("DENY", "DENY", true), ("AUTH, pool: app", "AUTH, pool: app", true),
+        ("respond: {status: 404}", "pool: app", true),
+        ("DENY", "pool: app", false), ("AUTH, pool: app", "DENY", false),
+    ])
+    func aPublicDirectoryInAProtectedSiteKeepsItsIndex(bare: String, rest: String, isPublic: Bool) throws {
+        let node = try ProtectedNode(
+            ["match: {path: /news}, \(bare)", "match: {path_prefix: /news}, files: DIR", rest],
+            files: Self.files
+        )
+        for path in ["/news/", "/news/index.html"] {
+            #expect(try (node.fetch(path) == "file /news/index.html") == isPublic, "\(path)")
+        }
+    }
+
     @Test func theOtherConditionsStillCount() throws {
         let node = try ProtectedNode([
             "match: {host: b.test, path: /a}, DENY", "match: {path: /b, methods: POST}, DENY",

@@ -1,15 +1,7 @@
 import ApusConfiguration
 import Routing
 
-/// The filters of other routes that a request has to pass, because those routes protect its resource.
-struct ProtectionPlan {
-    /// A marker and the access filters of each protecting route.
-    private var filters: [any HTTPFilter] = []
-    /// The route that responds in place of the matched one, if any.
-    private(set) var respondingRoute: RouteActions?
-    /// The reason why that route applies, if it denies the request.
-    private(set) var denialCause: String?
-
+extension ProtectionPlan {
     /// Returns nil if the protections add nothing to the matched route's own, or to those in `current`.
     init?(
         _ protections: [AppliedProtection],
@@ -60,17 +52,6 @@ final class ProtectionMarker: HTTPFilter {
     fileprivate init(cause: String? = nil, authentication: Route.AuthenticationMethod? = nil) {
         (self.cause, self.authentication) = (cause, authentication)
     }
-}
-
-/// Returns the decision that a filter made before the request had to pass further protections.
-///
-/// It belongs to one request, and so to one event loop.
-final class DeferredResultFilter: HTTPFilter, @unchecked Sendable {
-    private let result: FilterResult
-
-    init(_ result: FilterResult) { self.result = result }
-
-    func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult { self.result }
 }
 
 extension FilterChain {
