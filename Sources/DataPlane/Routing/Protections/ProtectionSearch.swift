@@ -179,18 +179,21 @@ package struct ProtectionSearch {
         }
     }
 
-    /// Whether a protection of `/dir` only returns that path to the rule outside the matched route for `/dir/`.
+    /// Whether a protection of `/dir` only returns that path to the rule outside a later route for `/dir/`.
     ///
     /// Imports write such a route for nginx's `location /dir/`, because a `path_prefix` also matches `/dir`.
     private func isLeftOutOfDirectory(_ entry: Entry, _ subject: LenientPath.Subject) -> Bool {
-        let start: [UInt8] = self.matched.path.start
-        guard subject.path == start + [LenientPath.slash] || subject.path == start && start.last == LenientPath.slash
-        else { return false }
+        guard subject.path.last == LenientPath.slash else { return false }
+        let later: [Entry] = self.candidates(for: subject.indexKey, in: \.protections?.allRoutes).filter {
+            self.matched <= $0 && self.distance(of: $0, to: subject) == .exact
+        }
+        guard later.contains(where: { [subject.path, subject.path.dropLast()].contains($0.path.start) }) else {
+            return false
+        }
         let route: Route = entry.route
         if case .respond(let response) = route.target, response.status == 404, route.staticFiles == nil { return true }
-        return self.candidates(for: subject.indexKey, in: \.protections?.protectedRoutes).contains {
-            self.matched < $0 && $0.route.target == route.target && $0.route.authentication == route.authentication
-                && self.distance(of: $0, to: subject) == .exact
+        return later.contains {
+            $0 != self.matched && $0.route.target == route.target && $0.route.authentication == route.authentication
         }
     }
 

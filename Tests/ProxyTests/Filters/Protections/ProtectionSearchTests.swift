@@ -81,7 +81,10 @@ struct ProtectionSearchTests {
     ])
     func aPublicDirectoryInAProtectedSiteKeepsItsIndex(bare: String, rest: String, isPublic: Bool) throws {
         let node = try ProtectedNode(
-            ["match: {path: /news}, \(bare)", "match: {path_prefix: /news}, files: DIR", rest],
+            [
+                "match: {path: /news}, \(bare)", "match: {path_regex: '.*/'}, files: DIR",
+                "match: {path_prefix: /news}, files: DIR", rest,
+            ],
             files: Self.files
         )
         for path in ["/news/", "/news/index.html"] {
