@@ -18,6 +18,7 @@ struct ReleasedConfigurationTests {
         "web.listeners[web].routes[1].match.body.maxBodyBytes: 65536",
         "web.listeners[web].routes[2].match.body.maxBodyBytes: 65536",
         "web.listeners[web].routes[3].match.body.maxBodyBytes: 65536",
+        "layer4.kubernetes.restrictsHostToOneNamespace: false",
     ]
 
     /// The names of a release's configuration files, without their extension.
@@ -36,6 +37,8 @@ struct ReleasedConfigurationTests {
         let yaml = try release.text(of: "configurations/\(name).yaml")
         let configuration = try Configuration.load(yaml: yaml, file: name) { _ in nil }
         var lines = ValueSnapshot.lines(of: configuration, at: name)
+        // The release recorded `exclusive_hosts: true` as a Boolean.
+        lines = lines.map { $0.replacing("hostExclusivity: strict", with: "restrictsHostToOneNamespace: true") }
         // Absent values are recorded only for the minimal configuration, which omits the most.
         if name != "minimal" { lines.removeAll { $0.hasSuffix(": none") || $0.hasSuffix(": []") } }
         let missing = try release.missing(in: "configurations/\(name).txt", from: lines)
