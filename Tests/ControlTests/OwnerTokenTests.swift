@@ -42,6 +42,33 @@ struct OwnerTokenTests {
         #expect(OwnerToken("a", for: endpoint, in: path) == nil)
     }
 
+    @Test("a directory whose name is taken gets one private substitute")
+    func takenName() throws {
+        guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }
+        let taken = directory.path + "/apus"
+        try #require(mkdir(taken, 0o755) == 0 && chmod(taken, 0o755) == 0)
+        for token in ["first", "second"] {
+            let file = OwnerToken.write(token, for: endpoint, preferring: taken)
+            withExtendedLifetime(file) { #expect(OwnerToken.read(for: endpoint, preferring: taken) == token) }
+        }
+        #expect(FileOperations.entryNames(in: directory.path).count { $0.hasPrefix("apus.") } == 1)
+        #expect(!FileOperations.entryNames(in: taken).contains { $0.hasSuffix(".token") })
+    }
+
+    @Test("deleted files are written again", .timeLimit(.minutes(1)))
+    func deletedFiles() async throws {
+        try await ServerHarness.with(ServerHarness.admin()) { address in
+            let token = try #require(OwnerToken.read(for: address))
+            guard case .ip(_, let port) = address else { throw NoDirectory() }
+            for directory in OwnerToken.directories() {
+                let names = FileOperations.entryNames(in: directory).filter { $0.hasSuffix("-\(port).token") }
+                #expect(names.count { unlink("\(directory)/\($0)") == 0 } > 0)
+            }
+            while OwnerToken.read(for: address) == nil { try await Task.sleep(for: .milliseconds(50)) }
+            #expect(OwnerToken.read(for: address) == token)
+        }
+    }
+
     @Test("a token is not read through a link, or from another user's directory")
     func foreignFiles() throws {
         guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }

@@ -11,11 +11,24 @@ package final class OwnerToken: Sendable {
     private let descriptor: CInt
     private let directoryDescriptor: CInt
 
-    /// Returns the directories that each get a copy.
+    /// Returns the directories that each get a copy, unless another user has taken the name.
     ///
     /// `/tmp` may be read-only or private to a service, and systemd may clear `/dev/shm` when the user logs out.
     /// `XDG_RUNTIME_DIR` and `TMPDIR` can differ between the shells of one user.
     static func directories(of user: uid_t = geteuid()) -> [String] { ["/tmp/apus-\(user)", "/dev/shm/apus-\(user)"] }
+
+    /// Returns the directories that were created in place of one whose name another user has taken.
+    private static func substitutes(for directory: String) -> [String] {
+        let parent: String = String(directory[..<(directory.lastIndex(of: "/") ?? directory.startIndex)])
+        return FileOperations.entryNames(in: parent).map { "\(parent)/\($0)" }.filter { $0.hasPrefix("\(directory).") }
+    }
+
+    /// Writes the file to a directory, or to a substitute with an unpredictable name if that directory is not private.
+    static func write(_ token: String, for endpoint: Endpoint, preferring directory: String) -> OwnerToken? {
+        if let file = OwnerToken(token, for: endpoint, in: directory) { return file }
+        let own: String? = substitutes(for: directory).first { path(for: endpoint, in: $0, of: geteuid()) != nil }
+        return OwnerToken(token, for: endpoint, in: own ?? "\(directory).\(UInt64.random(in: 0 ... .max))")
+    }
 
     /// Writes the file, which exists as long as this object; returns nil if there is no private directory for it.
     init?(_ token: String, for endpoint: Endpoint, in directory: String) {
@@ -27,7 +40,8 @@ package final class OwnerToken: Sendable {
         // A node that was killed leaves its file behind.
         unlink(path)
         (self.path, self.descriptor) = (path, open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600))
-        guard flock(descriptor, LOCK_EX) == 0, write(descriptor, token, token.utf8.count) == token.utf8.count else {
+        guard flock(descriptor, LOCK_EX) == 0, Glibc.write(descriptor, token, token.utf8.count) == token.utf8.count
+        else {
             return nil
         }
     }
@@ -36,9 +50,13 @@ package final class OwnerToken: Sendable {
         if directoryDescriptor >= 0 { close(directoryDescriptor) }
         guard descriptor >= 0 else { return }
         // The next node on this port may have replaced the file already.
-        var status: stat = stat()
-        if fstat(descriptor, &status) == 0, status.st_nlink > 0 { unlink(path) }
+        if !isDeleted { unlink(path) }
         close(descriptor)
+    }
+
+    var isDeleted: Bool {
+        var status: stat = stat()
+        return fstat(descriptor, &status) != 0 || status.st_nlink == 0
     }
 
     /// Returns the token for an admin address, if a node on this host listens there and this user may read its token.
@@ -61,7 +79,12 @@ package final class OwnerToken: Sendable {
     }
 
     private static func read(for endpoint: Endpoint, of user: uid_t) -> String? {
-        directories(of: user).compactMap { read(for: endpoint, in: $0, of: user) }.first
+        directories(of: user).compactMap { read(for: endpoint, preferring: $0, of: user) }.first
+    }
+
+    static func read(for endpoint: Endpoint, preferring directory: String, of user: uid_t = geteuid()) -> String? {
+        read(for: endpoint, in: directory, of: user)
+            ?? substitutes(for: directory).compactMap { read(for: endpoint, in: $0, of: user) }.first
     }
 
     static func read(for endpoint: Endpoint, in directory: String, of user: uid_t = geteuid()) -> String? {

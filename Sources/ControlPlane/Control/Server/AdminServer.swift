@@ -9,6 +9,9 @@ import Synchronization
 /// It serves from ``run()`` until graceful shutdown or ``stop()``. A `ServiceGroup` shuts services down in reverse
 /// order, so when listed first, this server stays up until the node's other services have stopped.
 package final class AdminServer: Service {
+    /// How often the server looks for token files that a cleanup of `/tmp` has deleted.
+    private static let tokenCheckInterval: Duration = .seconds(5)
+
     /// One HTTP server for each admin listen address.
     private let servers: [ControlServer]
     /// The content of each server's ``OwnerToken`` file, if it has one.
@@ -77,25 +80,34 @@ package final class AdminServer: Service {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for server in servers { group.addTask { try await server.run() } }
             await writeOwnerTokens()
-            defer { tokenFiles.withLock { $0 = [] } }
+            let restorer: Task<Void, Never> = Task {
+                while (try? await Task.sleep(for: Self.tokenCheckInterval)) != nil { await writeOwnerTokens() }
+            }
+            defer {
+                restorer.cancel()
+                tokenFiles.withLock { $0 = [] }
+            }
             // The first failure cancels the other servers.
             for try await _ in group {}
         }
     }
 
-    /// Writes the token files, unless that has been done.
+    /// Writes the token files, unless that has been done and none was deleted since.
     private func writeOwnerTokens() async {
         var ports: [(token: String, address: Endpoint)] = []
         for (server, token) in zip(servers, ownerTokens) {
             if let token, let address = try? await server.boundAddress { ports.append((token, address)) }
         }
         tokenFiles.withLock { files in
-            if files == nil { files = ports.flatMap { writeOwnerToken($0.token, for: $0.address) } }
+            guard files?.contains(where: \.isDeleted) ?? true else { return }
+            files = ports.flatMap { writeOwnerToken($0.token, for: $0.address) }
         }
     }
 
     private func writeOwnerToken(_ token: String, for address: Endpoint) -> [OwnerToken] {
-        let files: [OwnerToken] = OwnerToken.directories().compactMap { OwnerToken(token, for: address, in: $0) }
+        let files: [OwnerToken] = OwnerToken.directories().compactMap {
+            OwnerToken.write(token, for: address, preferring: $0)
+        }
         if files.isEmpty {
             logger.notice(
                 "cannot write a private token file; commands need a Unix socket or admin.token_file",
