@@ -4,7 +4,7 @@
 /// that outlasts a time disproves it. Times are nanoseconds.
 package struct LearnedIdleTimeouts: Sendable {
     /// A connection that has been idle for less is never avoided.
-    package static let minIdleTime: UInt64 = 100_000_000
+    package static var minIdleTime: UInt64 { 100_000_000 }
     private static let capacity: Int = 4
 
     private struct Timeout {

@@ -72,6 +72,10 @@ package struct TrustedForwardingHeaders: OptionSet, Sendable, BitwiseCopyable {
 
     /// The headers that every trusted proxy is expected to write itself.
     package static var standard: Self { [.xForwardedFor, .xForwardedProto, .forwardedFallback] }
+
+    // Every request calls these two, and other modules cannot specialize the generic versions.
+    package var isEmpty: Bool { self.rawValue == 0 }
+    package func contains(_ members: Self) -> Bool { self.rawValue & members.rawValue == members.rawValue }
 }
 
 extension TrustedForwardingHeaders {

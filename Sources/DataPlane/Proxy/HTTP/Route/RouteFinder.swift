@@ -14,6 +14,7 @@ enum RouteFinder {
     /// Returns the first matching route, or the normalization that the path needs first.
     ///
     /// `body` is as much of the body as is known. `budget` limits the cost of matching.
+    @inline(__always)
     static func findRoute(
         for request: RequestView,
         body: RequestBodyView,
@@ -24,30 +25,32 @@ enum RouteFinder {
         if found.target == .hasDotSegments { return .needsNormalization(.removeDotSegments) }
         if router.dependsOnPath,
             RequestPath.extraLeadingSlashCount(request.parser.request.path.slice(of: request.headBytes)) > 0,
-            router.dependsOnPath(of: request)
+            router.dependsOnPath(of: request), self.mustMergeLeadingSlashes(of: request, found, body, router, budget)
         {
-            // A backend may parse the path `//a/b` as host `a` and path `/b`. Merge the leading slashes if that could
-            // bypass another route, or path-based authentication or limits.
-            guard !router.hasPathBasedAuthOrLimit(found.target) else {
-                return .needsNormalization(.mergeLeadingSlashes)
-            }
-            let other = router.findRoute(for: request, body: body, budget: budget, skipsHostInPath: true)
-            guard other.target == found.target else { return .needsNormalization(.mergeLeadingSlashes) }
-            for (match, skipsHost) in [(found, false), (other, true)] where match.mayBeProtected {
-                let result = self.addProtections(
-                    to: match,
-                    for: request,
-                    body,
-                    router,
-                    budget,
-                    skipsHostInPath: skipsHost
-                )
-                guard case .route(let same) = result, same.isMatch else {
-                    return .needsNormalization(.mergeLeadingSlashes)
-                }
-            }
+            return .needsNormalization(.mergeLeadingSlashes)
         }
         return found.mayBeProtected ? self.addProtections(to: found, for: request, body, router, budget) : .route(found)
+    }
+
+    /// Whether a backend that parses the path `//a/b` as host `a` and path `/b` could bypass another route, or path-based
+    /// authentication or limits.
+    @inline(never)
+    private static func mustMergeLeadingSlashes(
+        of request: RequestView,
+        _ found: RouteMatchResult,
+        _ body: RequestBodyView,
+        _ router: Router,
+        _ budget: RuleMatchingCPUBudget
+    ) -> Bool {
+        guard !router.hasPathBasedAuthOrLimit(found.target) else { return true }
+        let other: RouteMatchResult = router.findRoute(for: request, body: body, budget: budget, skipsHostInPath: true)
+        guard other.target == found.target else { return true }
+        for (match, skipsHost) in [(found, false), (other, true)] where match.mayBeProtected {
+            let result: RoutingResult =
+                self.addProtections(to: match, for: request, body, router, budget, skipsHostInPath: skipsHost)
+            guard case .route(let same) = result, same.isMatch else { return true }
+        }
+        return false
     }
 
     @inline(never)
