@@ -24,6 +24,7 @@ struct ActiveNetwork {
         var isOutdated = false
         var hasLeft = false
         var storedHosts: ActiveHosts?
+        var storedLeave = false
         /// The names of the members that gossip has not listed since the node's start.
         var unknown: Set<String> = []
         var checkers: [String: SimulatedChecker] = [:]
@@ -105,12 +106,31 @@ struct ActiveNetwork {
 
     mutating func stop(_ index: Int) { (nodes[index].isRunning, nodes[index].sessions) = (false, [:]) }
 
+    /// Stops nodes at the same time, and tells the others that they have left.
+    mutating func leave(_ indices: [Int]) {
+        for index in indices {
+            stop(index)
+            nodes[index].hasLeft = true
+            if nodes[index].machine.hasOtherHosts { nodes[index].storedLeave = true }
+        }
+    }
+
     mutating func restart(_ index: Int) {
         var node = nodes[index]
         (node.id.epoch, node.machine) = (UInt64(tick), ActiveStateMachine(host: node.host))
         (node.isRunning, node.isPaused, node.members, node.sessions) = (true, false, [:], [:])
         (node.hasLeft, node.checkers) = (false, [:])
         nodes[index] = node
+    }
+
+    /// Restarts nodes whose gossip finds only the members on their own side, and which the other side does not notice.
+    mutating func restartApart(_ indices: [Int]) {
+        for index in indices {
+            let far = nodes.indices.filter { nodes[$0].side != nodes[index].side }
+            if nodes[index].hasLeft { for other in far { nodes[other].unknown.insert(nodes[index].id.name) } }
+            restart(index)
+            nodes[index].unknown = Set(nodes.map(\.id.name))
+        }
     }
 
     /// Separates some nodes from the others, and from some servers.
@@ -166,7 +186,7 @@ struct ActiveNetwork {
         }
         let status = node.status
         node.stored = [status.choice, node.stored].compactMap(\.self).max()
-        if node.pool != nil { node.storedHosts = status.hosts }
+        if node.pool != nil { (node.storedHosts, node.storedLeave) = (status.hosts, status.isReturning) }
         if status.gate.phase == .open, let target = status.gate.target, input.votes.contains(.init(target, .up)) {
             node.sessions[target.server ?? ""] = status.gate.lease
         }
@@ -208,7 +228,7 @@ struct ActiveNetwork {
         (input.stored, input.checks, input.quorum, input.signature) = (
             node.stored, node.checks, node.quorum, node.signature
         )
-        input.storedHosts = node.storedHosts
+        (input.storedHosts, input.hasLeft) = (node.storedHosts, node.storedLeave)
         if node.usesWitnesses, !node.isOutdated {
             let servers = votes.map(\.target).filter { states[$0.server ?? ""] != .draining }
             input.witnesses = .init(

@@ -33,6 +33,8 @@ struct QuorumComparison {
         case partition
         /// As `partition`, and a node restarts on its side.
         case restartInPartition
+        /// A node leaves before a `partition`, and starts during it.
+        case returnInPartition
         /// The hosts are partitioned, but only some of them lose only the active server.
         case unevenPartition
         /// As `partition`, but some requests between the sides arrive, and some of those get responses.
@@ -74,6 +76,12 @@ struct QuorumComparison {
             advance(random.nextIntBelow(50), since: start)
             network.restart(some[0])
             network.nodes[some[0]].unknown = Set(network.nodes.map(\.id.name))
+        case .returnInPartition:
+            network.leave([some[0]])
+            advance(20, since: start)
+            partition(some)
+            advance(random.nextIntBelow(50), since: start)
+            network.restartApart([some[0]])
         case .unevenPartition: network.cutOff(some, blocking: ["a"])
         case .oneWayLinks:
             partition(some)

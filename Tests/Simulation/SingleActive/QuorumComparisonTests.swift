@@ -13,7 +13,8 @@ struct QuorumComparisonTests {
                     let seed = seed &* 100 &+ UInt64(10 * hosts + servers)
                     var run = QuorumComparison(setting, hosts: hosts, servers: servers, timing: .recipe, seed: seed)
                     let outcome = run.run(fault)
-                    let isEven = hosts.isMultiple(of: 2) && servers.isMultiple(of: 2)
+                    let counted = fault == .returnInPartition ? hosts - 1 : hosts
+                    let isEven = counted.isMultiple(of: 2) && servers.isMultiple(of: 2)
                     let label: Comment = "\(setting), \(hosts) hosts, \(servers) servers, seed \(seed)"
                     #expect(!outcome.hasOverlap || fault.allowsOverlap(setting, isEven: isEven), label)
                     #expect(!outcome.isUnavailable || fault.allowsOutage(setting), label)
@@ -32,7 +33,7 @@ extension QuorumComparison.Fault {
     fileprivate func allowsOverlap(_ setting: QuorumSetting, isEven: Bool) -> Bool {
         switch (setting, self) {
         case (.majority, _), (_, .deadServers), (_, .deadHosts), (_, .deadHostsAndServers), (.unset, .pause): false
-        case (.unset, .partition), (.unset, .restartInPartition): isEven
+        case (.unset, .partition), (.unset, .restartInPartition), (.unset, .returnInPartition): isEven
         default: true
         }
     }

@@ -134,8 +134,7 @@ struct WitnessScenarioTests {
         network.dead = ["b", "c"]
         for index in hosts.indices {
             let other = (index + 1) % hosts.count
-            network.stop(index)
-            network.nodes[index].hasLeft = true
+            network.leave([index])
             #expect(other == index || pausedTicks(of: other, in: &network, during: 40) == 0)
             network.restart(index)
             #expect(other == index || pausedTicks(of: other, in: &network, during: 40) == 0)

@@ -150,10 +150,12 @@ struct ActivePool: Sendable {
     // MARK: Witnesses
 
     private mutating func applyWitnessRule(_ input: ActiveStateMachine.Input, in view: ActiveView) {
-        roster.update(stored: input.storedHosts, in: view)
+        roster.update(stored: input.storedHosts, hasLeft: input.hasLeft, in: view)
         entry.hosts = roster.hosts
         status.hosts = entry.hosts
-        witnessRule.update(input, hosts: entry.hosts, isServing: status.gate.phase == .open, in: view)
+        witnessRule.update(input, roster: roster, isServing: status.gate.phase == .open, in: view)
+        if witnessRule.isMet(now: view.now) { roster.rejoin() }
+        (entry.isReturning, status.isReturning) = (roster.isReturning, roster.isReturning)
         status.dueChecks.formUnion(witnessRule.dueChecks)
         guard !witnessRule.isMet(now: view.now) else { return }
         isSuspended = true

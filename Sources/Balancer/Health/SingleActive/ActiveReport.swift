@@ -46,6 +46,8 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
         var isFenced: Bool = false
         var side: ActiveSide.Summary?
         var hosts: ActiveHosts = ActiveHosts()
+        /// See ``ActiveRoster/isReturning``.
+        var isReturning: Bool = false
 
         func index(of target: ActiveTarget) -> Int? { target.index(in: votes.map { $0.target }) }
 
@@ -68,6 +70,7 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
             packer.packBool(&isFenced)
             packer.packOptional(&side)
             hosts.pack(&packer)
+            packer.packBool(&isReturning)
         }
     }
 

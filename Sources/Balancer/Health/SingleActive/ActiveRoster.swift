@@ -32,6 +32,10 @@ struct ActiveRoster: Sendable {
     /// The hosts that gossip has listed, so that they have left or were forgotten once it no longer does.
     private var listed: Set<String> = []
     private var size: Int = 0
+    /// Whether this node left the cluster before it started, and has not met ``WitnessRule`` since.
+    ///
+    /// The hosts that stayed no longer count its host, so it must not add a vote to another side of a partition.
+    private(set) var isReturning: Bool = false
 
     init(now: Duration) { createdAt = now }
 
@@ -41,20 +45,36 @@ struct ActiveRoster: Sendable {
         return hosts
     }
 
-    mutating func update(stored: ActiveHosts?, in view: ActiveView) {
-        if names.isEmpty, !view.hosts.isEmpty, let stored { restore(stored, host: view.host) }
+    /// Returns the hosts that count, which excludes those on which all reachable members are returning.
+    func countedHosts(in view: ActiveView) -> [String] { Array(names.subtracting(returningHosts(in: view))) }
+
+    mutating func rejoin() { isReturning = false }
+
+    mutating func update(stored: ActiveHosts?, hasLeft: Bool, in view: ActiveView) {
+        if names.isEmpty, !view.hosts.isEmpty, let stored {
+            restore(stored, host: view.host)
+            isReturning = hasLeft
+        }
         let known: Set<String> = Set(view.hosts.values)
         let present: Set<String> = Set(view.others.map(\.host)).intersection(known).union([view.host])
         let oldest: ActiveView.Other? = view.others.first { $0.member < view.local && !$0.entry.hosts.names.isEmpty }
         if let hosts = oldest?.entry.hosts {
             (names, outdated, size) = (Set(hosts.names), Set(hosts.outdated), hosts.size)
         }
+        // A member that left later may know of hosts that were added meanwhile.
+        if isReturning { names.formUnion(view.others.flatMap(\.entry.hosts.names)) }
         names.formUnion(present)
         size = max(size, Set(view.others.filter(\.isResponding).map(\.host) + [view.host]).count)
         if oldest == nil { removeHosts(known: known, present: present, in: view) }
         listed = listed.union(known).intersection(names)
         outdated = outdated.subtracting(present).union(view.others.filter(\.entry.hosts.names.isEmpty).map(\.host))
             .intersection(names)
+    }
+
+    private func returningHosts(in view: ActiveView) -> Set<String> {
+        let members: [(host: String, isReturning: Bool)] =
+            view.others.map { ($0.host, $0.entry.isReturning) } + [(view.host, isReturning)]
+        return Set(members.map(\.host)).subtracting(members.filter { !$0.isReturning }.map(\.host))
     }
 
     private mutating func restore(_ stored: ActiveHosts, host: String) {
@@ -74,7 +94,7 @@ struct ActiveRoster: Sendable {
         }
         size = min(size, names.count)
         // A minority that gains a host must not take it for the replacement of a host on the other side.
-        guard names.count > size, present.count * 2 > names.count else { return }
+        guard names.count > size, present.subtracting(returningHosts(in: view)).count * 2 > names.count else { return }
         names.subtract(names.subtracting(present).sorted().prefix(names.count - size))
     }
 }

@@ -27,6 +27,8 @@ package struct ActiveStateMachine: Sendable {
         package var stored: ActiveChoice?
         /// The hosts in the shared table.
         package var storedHosts: ActiveHosts?
+        /// Whether the node has saved that it left other hosts behind, and not yet that it has rejoined them.
+        package var hasLeft: Bool = false
         /// The backend of the gate that all event loops follow, if they have no sessions on other backends.
         package var onlyBackend: ActiveTarget?
 
@@ -48,6 +50,8 @@ package struct ActiveStateMachine: Sendable {
         /// How many voting hosts exceed the quorum, or nil if the pool has none.
         package internal(set) var spareHosts: Int?
         package internal(set) var hosts: ActiveHosts = ActiveHosts()
+        /// See ``ActiveRoster/isReturning``.
+        package internal(set) var isReturning: Bool = false
         /// The members that report no such `single_active` pool.
         package internal(set) var nonparticipants: [String] = []
         /// The settings that may allow two writers.
@@ -81,6 +85,9 @@ package struct ActiveStateMachine: Sendable {
     package init(host: String) { report.host = host }
 
     package var pools: [String: Status] { states.mapValues(\.status) }
+
+    /// Whether another host is alive, and so would stop counting this one if the node left.
+    package var hasOtherHosts: Bool { peers.keys.contains { hosts[$0.name] ?? report.host != report.host } }
 
     /// The time between unchanged reports to a member, which bounds a node's request rate.
     private var interval: Duration { max(Self.minInterval, .milliseconds(100) * peers.count) }

@@ -30,13 +30,16 @@ struct WitnessRule: Sendable {
     mutating func resumeAfterPause() { unmetSince = nil }
 
     /// Evaluates the rule; a node that `isServing` keeps its votes when hosts are added, until those can respond too.
-    mutating func update(_ input: ActiveStateMachine.Input, hosts: ActiveHosts, isServing: Bool, in view: ActiveView) {
+    mutating func update(_ input: ActiveStateMachine.Input, roster: ActiveRoster, isServing: Bool, in view: ActiveView)
+    {
+        let hosts: [String] = roster.countedHosts(in: view)
         if !isServing { (majorityUntil, halfUntil) = (min(majorityUntil, view.now), min(halfUntil, view.now)) }
-        let votes: [Duration] = view.voteExpiries(of: hosts.names)
-        majorityUntil = max(majorityUntil, Self.expiry(of: hosts.names.count / 2 + 1, among: votes))
-        halfUntil = max(halfUntil, Self.expiry(of: (hosts.names.count + 1) / 2, among: votes))
+        let votes: [Duration] = view.voteExpiries(of: hosts)
+        majorityUntil = max(majorityUntil, Self.expiry(of: hosts.count / 2 + 1, among: votes))
+        halfUntil = max(halfUntil, Self.expiry(of: (hosts.count + 1) / 2, among: votes))
         (end, dueChecks, failure) = (nil, [], nil)
-        guard let witnesses = input.witnesses, hosts.names.count > 1, hosts.outdated.isEmpty else {
+        guard let witnesses = input.witnesses, hosts.contains(where: { $0 != view.host }), roster.hosts.outdated.isEmpty
+        else {
             (unmetSince, silentSince) = (nil, [:])
             return
         }
@@ -52,7 +55,7 @@ struct WitnessRule: Sendable {
         unmetSince = isMet(now: view.now) ? nil : unmetSince ?? view.now
         guard let unmetSince, view.now - unmetSince > witnesses.period + ActivePeer.timeout else { return }
         failure =
-            "no quorum: only \(votes.count { $0 > view.now }) of \(hosts.names.count) hosts and "
+            "no quorum: only \(votes.count { $0 > view.now }) of \(hosts.count) hosts and "
             + "\(half.count { $0 > view.now }) of \(count) servers respond; drain any server that is known to be dead"
     }
 

@@ -108,8 +108,7 @@ final class SharedTableReplicator: Sendable {
             group.addTask { await self.scheduleSaves() }
             for await _ in self.environment.saveRequests.stream { await self.save() }
         }
-        // Save in a new task, because the current task is cancelled and so cannot wait for the file write.
-        await Task { await self.save() }.value
+        await self.saveAtShutdown()
     }
 
     // MARK: Members
@@ -139,6 +138,9 @@ final class SharedTableReplicator: Sendable {
 
     /// Saves the table without waiting for the next interval.
     func requestSave() { self.environment.requestSave() }
+
+    /// Saves the table in a new task, because a cancelled one cannot wait for the file write.
+    func saveAtShutdown() async { await Task { await self.save() }.value }
 
     private func scheduleSaves() async {
         let store = self.replica.persister

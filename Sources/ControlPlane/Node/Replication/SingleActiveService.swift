@@ -18,6 +18,8 @@ final class SingleActiveService: Service {
     private static let topic: MemberRPC.Topic = MemberRPC.Topic("active report", isConfidential: false)
     private static let stepInterval: Duration = .milliseconds(100)
     private static let switchingStepInterval: Duration = .milliseconds(25)
+    /// How long the table keeps a node's leave, since node names may never return.
+    private static let leaveRetentionMilliseconds: UInt64 = 90 * 86_400_000
 
     let replicator: SharedTableReplicator
     private let table: SharedTable = SharedTable(entries: 65_536, bytes: 32 << 20, seed: .random(in: 1 ... .max))
@@ -75,6 +77,11 @@ final class SingleActiveService: Service {
                 }
             }
         }
+        // The cluster service stops later, so this is on disk before any member hears of the leave.
+        guard self.table.writeCount > 0, self.withMachine({ machine, _ in machine.hasOtherHosts })
+        else { return }
+        self.store(hasLeft: true)
+        await self.replicator.saveAtShutdown()
     }
 
     /// Takes the host's vote if it is free, or gives it up.
@@ -111,7 +118,9 @@ final class SingleActiveService: Service {
     private func step(_ inputs: [ActiveStateMachine.Input]) -> [ActiveStateMachine.Request] {
         var inputs: [ActiveStateMachine.Input] = inputs
         let signatures: [UInt64: Int] = Dictionary(inputs.map { ($0.signature, 1) }, uniquingKeysWith: +)
+        let hasLeft: Bool = self.table[self.leaveKey]?.content == [1]
         for index in inputs.indices {
+            inputs[index].hasLeft = hasLeft
             if signatures[inputs[index].signature] != 1 { inputs[index].signature = 0 }
             inputs[index].stored = Self.keys(inputs[index]).compactMap(self.storedChoice).first
             inputs[index].storedHosts = self.storedHosts(of: inputs[index].pool)
@@ -121,6 +130,7 @@ final class SingleActiveService: Service {
         }
         let new: Statuses = self.machine.withLockedValue { $0.pools }
         let old: Statuses = self.statuses.withLockedValue { exchange(&$0, with: new) }
+        if hasLeft, !new.isEmpty, !new.values.contains(where: \.isReturning) { self.store(hasLeft: false) }
         for input in inputs {
             guard let status = new[input.pool] else { continue }
             if let choice = status.choice {
@@ -160,6 +170,20 @@ final class SingleActiveService: Service {
 
     private func storedHosts(of pool: String) -> ActiveHosts? {
         self.table[Self.hostsKey(of: pool)].flatMap { BinaryPacker.decode(ActiveHosts.self, in: $0.content) }
+    }
+
+    private var leaveKey: SharedTableKey {
+        SharedTableKey(high: 3, low: HashMixer.hash(self.rpc.localNodeName), kind: 0)
+    }
+
+    private func store(hasLeft: Bool) {
+        let now: UInt64 = WallClock.unixMilliseconds
+        let version: UInt64 = max(now, (self.table[self.leaveKey]?.writtenAt ?? 0) &+ 1)
+        let end: UInt64 = version &+ Self.leaveRetentionMilliseconds
+        var entry: SharedTableEntry = SharedTableEntry(writtenAt: version, validUntil: end, retainedUntil: end)
+        entry.content = [hasLeft ? 1 : 0]
+        self.table.merge([SharedTableRecord(self.leaveKey, entry)], now: now)
+        self.replicator.requestSave()
     }
 
     /// Saves the hosts, so that a node that restarts behind a partition does not take itself for the only one.
