@@ -163,6 +163,51 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false]) func a_body_outlasts_the_request_timeout_but_not_the_backends(reads: Bool) throws {
+        let pool = ", request_buffering: true, timeouts: {idle: 10s}"
+        try self.run(pool: pool, listener: "routes: [{timeouts: {request: 1s}, pool: main}]") { node, client in
+            self.send([Self.sized] + Self.chunks, from: client, on: node)
+            let backend = try self.accept(on: node, isPaused: true)
+            node.advanceTime(.seconds(2))
+            #expect(client.text.hasPrefix("HTTP/1.1 504") && (client.isClosed || client.isOutputEnded))
+            node.worker.beginDraining()
+            node.advanceTime(.seconds(2))
+            #expect(!backend.isClosed && node.worker.inFlightCount == 1)
+            if reads {
+                backend.resume()
+                node.awaitDisk()
+                #expect(self.hasBody(backend))
+                self.send([Self.ok], from: backend, on: node)
+            } else {
+                node.advanceTime(.seconds(11))
+                #expect(backend.isClosed && node.connector.pendingConnects.isEmpty)
+            }
+            #expect(node.worker.inFlightCount == 0 && !client.text.hasSuffix("ok"))
+        }
+    }
+
+    @Test(arguments: [true, false]) func a_stream_that_ends_early_truncates_no_body(timesOut: Bool) throws {
+        try self.run(listener: "routes: [{timeouts: {request: 1s}, pool: main}]") { node, wire in
+            let client = SimulatedHTTP2Peer(wire, isServer: false)
+            let id = client.request(
+                [":method": "PUT", ":scheme": "http", ":path": "/", ":authority": "a"],
+                body: Array(Self.body.utf8)
+            )
+            for _ in 0..<100 where node.connector.pendingConnects.isEmpty {
+                node.awaitDisk()
+                client.read()
+            }
+            let backend = try self.accept(on: node, isPaused: true)
+            if timesOut { node.advanceTime(.seconds(2)) } else { client.reset(id) }
+            node.awaitDisk()
+            backend.resume()
+            node.awaitDisk()
+            #expect(self.hasBody(backend))
+            self.send([Self.ok], from: backend, on: node)
+            #expect(node.worker.inFlightCount == 0 && !wire.isClosed)
+        }
+    }
+
     @Test func a_mirror_gets_the_whole_body() throws {
         try self.run(listener: "routes: [{mirror: {pool: other, body_size: 1MiB}, pool: main}]") { node, client in
             self.send([Self.chunked] + self.framed(Self.chunks), from: client, on: node)

@@ -4,7 +4,7 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Carries an exchange that has no client, and runs only for its ``ResponseObserver``.
+/// Carries an exchange that has no client, and runs only for its ``ResponseObserver`` or to finish an upload.
 ///
 /// The worker's registry keeps its ``ClientConnection`` alive like any other, so `Exchange.connection` stays valid. It
 /// counts against no connection limit, and appears neither in the access log nor among the requests.
@@ -19,9 +19,10 @@ final class BackgroundConnection: DiscardingConnection {
     fileprivate var slotReleases: [() -> Void] = []
 
     /// Opens a connection in a client's name; nil if the event loop has too many, or the node is stopping.
-    fileprivate init?(replacing original: ClientConnection) {
+    fileprivate init?(replacing original: ClientConnection, delaysDrain: Bool = false) {
         let worker: Worker = original.worker
-        guard worker.clients.backgroundCount < Self.maxPerLoop, !worker.isDraining, !worker.isStopped else {
+        guard worker.clients.backgroundCount < Self.maxPerLoop, delaysDrain || !worker.isDraining, !worker.isStopped
+        else {
             return nil
         }
         self.destination = UpstreamProxyProtocol.addresses(of: original)?.destination
@@ -48,7 +49,10 @@ final class BackgroundConnection: DiscardingConnection {
 }
 
 extension Exchange {
-    var isWantedWithoutClient: Bool { self.extras?.responseObserver?.outlivesClient(FilterContext(self)) == true }
+    var isWantedWithoutClient: Bool {
+        self.extras?.isFinishingUpload == true && (self.stateMachine.response == .pending || self.isSendingSpooledBody)
+            || self.extras?.responseObserver?.outlivesClient(FilterContext(self)) == true
+    }
 
     /// Ends the request for a client that has left, and goes on with the attempt if the observer wants it.
     ///
@@ -58,16 +62,46 @@ extension Exchange {
         guard !original.isBackground, self.attempt != nil, self.isWantedWithoutClient, let extras = self.extras,
             let carrier = BackgroundConnection(replacing: original)
         else { return false }
-        let background: ClientConnection = carrier.client
+        self.move(to: carrier, extras, after: .clientGone, now: now)
+        return true
+    }
+
+    /// Responds with 504, but goes on with an attempt that has a stored body, since PHP would act on a part of it.
+    ///
+    /// - Returns: False, with nothing changed, if the exchange must end instead.
+    func finishUploadInBackground(now: UInt64) -> Bool {
+        let original: ClientConnection = self.connection
+        guard !self.method.isSafe, case .attached = self.stateMachine.upstream, let extras = self.extras,
+            extras.spooledBody != nil, !original.isBackground,
+            let carrier = BackgroundConnection(replacing: original, delaysDrain: true)
+        else { return false }
+        extras.isFinishingUpload = true
+        RequestHedging.cancelEarlierAttempt(of: self)
+        self.stateMachine.markBodyNotReplayable()
+        self.stateMachine.clientLeft()
+        self.writeToClient(LocalResponse(.responseTimeout, retryAfterSeconds: nil, for: self))
+        self.stateMachine.unsentResponseDiscarded()
+        original.stream?.endResponse()
+        self.move(to: carrier, extras, after: .responseTimeout, now: now)
+        original.exchangeEnded(original.input.unprocessedBytes == nil ? .close : .linger, now: now)
+        return true
+    }
+
+    private func move(
+        to carrier: BackgroundConnection,
+        _ extras: ExchangeExtras,
+        after reason: LocalResponseReason,
+        now: UInt64
+    ) {
+        let (original, background): (ClientConnection, ClientConnection) = (self.connection, carrier.client)
         if !self.method.isSafe { carrier.slotReleases = self.filterStates.activeStates.compactMap { $0.detachSlots() } }
         extras.releaseClientResources()
-        self.recordEnd(.clientGone, extras, trace: self.finishSpan(.clientGone), now: now)
+        self.recordEnd(reason, extras, trace: self.finishSpan(reason), now: now)
         original.moveExchange(to: background)
         self.stateMachine.clientLeft()
         // An attempt that is still connecting has a separate timer.
         if self.stateMachine.upstream != .connecting { self.setDeadline(now: now) }
         self.worker.eventLoop.assumeIsolated().execute { background.writabilityChanged(true) }
-        return true
     }
 
     /// Sends a prepared GET to this request's pool, with its route's settings, for an observer alone.

@@ -57,9 +57,9 @@ extension ClientConnection: ConnectionDelegate {
     }
 
     func connectionEnded(_ error: (any Error)?) {
-        // PHP runs a script even with a truncated body, so a canceled stream must not cut off a complete one.
-        let feedsScript: Bool = self.exchange.map { $0.isSendingSpooledBody && $0.extras?.fastCGI != nil } ?? false
-        if error != nil || (feedsScript && self.stream != nil), self.detachIfRequestIsComplete() { return }
+        // A backend may act on a truncated body, so a canceled stream must not cut off a complete one.
+        let isSending: Bool = self.stream != nil && self.exchange?.isSendingSpooledBody == true
+        if error != nil || isSending, self.detachIfRequestIsComplete() { return }
         self.cancelHandshake(after: error)
         self.connection = nil
         self.worker.timers.remove(self)

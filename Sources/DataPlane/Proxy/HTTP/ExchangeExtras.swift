@@ -34,6 +34,8 @@ final class ExchangeExtras {
     var bufferedBodyBytes = 0
     /// A large body that has left the client connection's input.
     var spooledBody: SpooledBody?
+    /// Whether the client's wait has timed out, and the exchange goes on only to deliver that body.
+    var isFinishingUpload: Bool = false
     /// Whether routing has read the body, so that a condition which still needs it cannot be evaluated.
     var isBodyInspected: Bool = false
     /// The buffered body bytes that have been written to a backend which has yet to accept them.

@@ -34,7 +34,7 @@ final class RequestTimer: TimerWheelEntry {
 
     override func deadlineReached(now: UInt64) {
         let (exchange, state) = (self.exchange, self.exchange.stateMachine)
-        guard !state.isTunnel else { return }
+        guard !state.isTunnel, exchange.extras?.isFinishingUpload != true else { return }
         if self === exchange.extras?.attemptTimer {
             // Ignore the per-attempt timeout if no attempt is in flight. The next attempt restarts the timer.
             guard case .attached = state.upstream else { return }
@@ -43,7 +43,8 @@ final class RequestTimer: TimerWheelEntry {
         // Count the timeout against the backend only if it has the whole request and has not responded. Otherwise a
         // slow client may be the cause.
         if state.request == .complete, state.response == .pending {
-            exchange.perform(BackendFailover.backendFailed(exchange, .responseTimeout), now: now)
+            let step: BackendFailover.Step = BackendFailover.backendFailed(exchange, .responseTimeout)
+            if !exchange.finishUploadInBackground(now: now) { exchange.perform(step, now: now) }
         } else {
             exchange.fail(state.response == .pending ? .responseTimeout : .responseStalled, now: now)
         }

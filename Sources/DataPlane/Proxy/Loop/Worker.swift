@@ -332,7 +332,8 @@ final class Worker: @unchecked Sendable {
         guard !self.isDraining else { return }
         self.isDraining = true
         self.clients.drainMultiplexedConnections()
-        for connection in self.clients.connections(where: \.isBackground) { connection.abort(.clientGone) }
+        for connection in self.clients.connections(where: \.isBackground)
+        where connection.exchange?.extras?.isFinishingUpload != true { connection.abort(.clientGone) }
     }
 
     /// Closes everything on this loop once the drain has finished or timed out.
