@@ -89,6 +89,14 @@ import Testing
         #expect(result.target == .pool(1) && result.kept < 100_000)
     }
 
+    @Test(
+        arguments: [(10, "", .pool(2)), (10, "<u>", .pool(1)), (90, "<u>", .needsBody)] as [(Int, String, RouteTarget)]
+    )
+    func a_match_may_span_megabytes(count: Int, end: String, target: RouteTarget) throws {
+        let body = "<a>" + String(repeating: Self.padding, count: count) + end
+        #expect(try self.route(body, by: .whole, .regex("(?s)<a>.*<u>")).target == target)
+    }
+
     @Test func a_value_too_long_for_its_regex_has_no_route() throws {
         let body = #"{"a": "\#(String(repeating: Self.padding, count: 6))"}"#
         #expect(try self.route(body, by: .json(pointer: ["a"]), .regex("x*")).target == .needsBody)

@@ -61,7 +61,8 @@ struct ChunkedRegexSearch {
             switch result {
             case .found: (self.searches[index].verdict, self.searches[index].isRunning) = (.matches, false)
             case .none where isLast: (self.searches[index].verdict, self.searches[index].isRunning) = (.fails, false)
-            case .none(let start) where end - start <= CapturedBodyValue.maxBytes: self.searches[index].start = start
+            case .none(let start) where end - start <= CostBoundedLongRegexSearch.maxMatchBytes:
+                self.searches[index].start = start
             case .none, .aborted: self.cancel(at: index)
             }
         }

@@ -8,6 +8,8 @@ import CPCRE2
 struct CostBoundedLongRegexSearch {
     /// The total backtracking steps allowed in one PCRE2 call over all the offsets it tries; a few milliseconds of CPU time.
     private static let maxStepsPerWindow = 1 << 20
+    /// The most bytes of a body that an incomplete match may span.
+    static let maxMatchBytes: Int = 4 << 20
     /// The maximum number of starting offsets tried in one PCRE2 call.
     ///
     /// The search begins with this window size.
@@ -50,7 +52,9 @@ struct CostBoundedLongRegexSearch {
             let last = min(start + width - 1, self.subject.count)
             let limit = UInt32(Self.maxStepsPerWindow / width)
             pcre2_set_offset_limit_8(context, last)
-            pcre2_set_match_limit_8(context, limit)
+            // `.*` backtracks once per byte, which exceeds the usual limit in a large body.
+            let isLong: Bool = width == 1 && self.subject.count - start > Self.maxStepsPerWindow
+            pcre2_set_match_limit_8(context, isLong ? limit + UInt32(Self.maxMatchBytes) : limit)
             pcre2_set_depth_limit_8(context, limit)
             let result = self.regex.match(self.subject, from: start, self.matchData, context, isPartial: isPartial)
             switch result {
