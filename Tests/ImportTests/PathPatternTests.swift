@@ -32,8 +32,24 @@ import Testing
                 \.position.line
             )
         }
-        #expect(try lines(site("http-request deny if { path_end .php }")) == [4])
+        let zone = "limit_req_zone $binary_remote_addr zone=z:1m rate=1r/s;"
+        let limited = "\(zone) server { location ~ [.]php$ { limit_req zone=z; proxy_pass http://a; } }"
+        #expect(try lines(nginx(limited)) == [1])
+        #expect(try lines(site("http-request deny if { path_end .php }")) == [])
         #expect(try lines(site("use_backend other if { path_end .php }")) == [])
-        #expect(try lines(nginx("server {\nlocation ~ [.]php$ { deny all; }\n}")) == [2])
+        #expect(try lines(nginx("server {\nlocation ~ [.]php$ { deny all; }\n}")) == [])
+    }
+
+    @Test("a public path that differs from a denied one only in case stays open, or is reported")
+    func twins() throws {
+        let rest = "location /Admin { proxy_pass http://a; } location / { proxy_pass http://a; }"
+        let kept: Imported = try nginx("server { listen 80; location /admin { deny all; } \(rest) }")
+        let paths = kept.yaml.split(separator: "\n").filter { $0.contains("path_starts_with") }
+        #expect(paths.map { $0.contains("/Admin") } == [true, false], "\(kept.yaml)")
+        #expect(kept.diagnostics.filter(\.needsAction) == [])
+        let closed: Imported = try nginx(
+            "server { listen 80; location = /admin { deny all; } location ~ /x { return 204; } \(rest) }"
+        )
+        #expect(closed.diagnostics.contains { $0.needsAction && $0.advice.contains("also covers /Admin") })
     }
 }

@@ -28,7 +28,7 @@ extension ImportedConfig {
             ),
             (
                 !routes.isEmpty,
-                "Routes match the normalized path, so a rule that allows /a also allows /a;x, and one that denies .php misses /x;.php. Apus resolves dot segments (/./ and /../) for "
+                "Routes match the normalized path, so a rule that allows /a also allows /a;x. Apus resolves dot segments (/./ and /../) for "
                     + "backends too, which breaks signatures that cover such a path. A rewrite may remove path parameters such as ;v=1."
             ),
             (

@@ -3,18 +3,25 @@ import ApusConfiguration
 // Handles the paths that a protective regex matched in the source proxy, but misses in Apus.
 
 extension ImportedConfig {
-    /// Reports the protective regexes, because no route or map can see the path parameters that they also searched.
+    /// Reports the regexes of limits, header rules and maps, which do not see the path parameters that they searched.
     func reportPathParameters(_ diagnostics: ImportDiagnosticCollector) {
         let advice: String =
             "path patterns ignore parameters, so a rule for .php misses /x;.php: if the backend serves such paths, protect them there"
         for listener in listeners {
-            for route in listener.routes where !protectivePatterns(of: route).isEmpty {
+            for route in listener.routes where missesParameters(route) {
                 let fallback: ImportedRoute.SourceDirective = .init(
                     directive: "listener \(listener.name)",
                     position: diagnostics.start
                 )
                 diagnostics.add(.mayBreak, route.origin ?? fallback, advice)
             }
+        }
+    }
+
+    /// A route's denial or authentication also matches a path with its parameters, unless its regex has exclusions.
+    private func missesParameters(_ route: ImportedRoute) -> Bool {
+        protectivePatterns(of: route).contains {
+            route.match.path != .regex($0) || $0.contains("(?!") || !route.deniesRequests && !route.authenticates
         }
     }
 

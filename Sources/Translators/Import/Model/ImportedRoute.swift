@@ -64,6 +64,10 @@ struct ImportedRoute: Equatable {
         actionSettings["files"] == nil && fixedStatus ?? 0 >= 400
     }
 
+    var authenticates: Bool {
+        InvalidSettingRemover.authSettingNames.contains { settings[$0] != nil && settings[$0]?.text != "off" }
+    }
+
     /// Whether matching requests go to a backend.
     var isProxied: Bool {
         actionSettings["redirect"] == nil && actionSettings["respond"] == nil

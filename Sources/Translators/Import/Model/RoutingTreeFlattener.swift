@@ -50,7 +50,7 @@ struct RoutingTreeFlattener {
         // Routes after a catch-all are unreachable.
         if let last = routes.firstIndex(where: { $0.match.matchesAllRequests }) { routes.removeSubrange((last + 1)...) }
         for route in routes { reportPercentEncodedRegex(of: route) }
-        return Self.removingRedundant(routes)
+        return Self.removingRedundant(keepingTwinsOpen(routes))
     }
 
     private func reportPercentEncodedRegex(of route: ImportedRoute) {
