@@ -63,7 +63,18 @@ import Testing
             ([#"path_regex: '.*\.css' | pool: a"#, "path_prefix: /admin | AUTH, pool: a"], nil),
             (["path_prefix: /admin, client: 10.0.0.0/8 | pool: a", "path_prefix: /admin | DENY"], nil),
             (["path_prefix: / | pool: a", "path_regex: '.*' | DENY"], nil),
+            (["host: a.test | pool: a", "host: [a.test, b.test], path_prefix: /admin | AUTH, pool: a"], 1),
+            (["host: a.test, path: /a | pool: a", "host: [a.test, b.test], path: /a | AUTH, pool: a"], nil),
+            (["host: a.test | pool: a", "host: [a.test, b.test] | AUTH, pool: a"], nil),
+            (["host: a.test | pool: a", "path_prefix: /admin | AUTH, pool: a"], nil),
             // Fallbacks.
+            (["file_exists: /f | basic_auth: off, pool: a", "path: /m | DENY"], 0),
+            (
+                [
+                    "file_exists: /f, path: /m | basic_auth: off, pool: a", "file_exists: /f | pool: a",
+                    "path: /m | DENY",
+                ], nil
+            ),
             (["file_exists: /f | pool: a", "path_prefix: /shop | AUTH, pool: a"], 0),
             (["file_exists: /f, path_prefix: /shop | pool: a", "| AUTH, pool: a"], 0),
             (["file_exists: /f | basic_auth: off, pool: a", "path_prefix: /shop | AUTH, pool: a"], nil),
@@ -78,6 +89,10 @@ import Testing
             (["path_prefix: /admin | AUTH, pool: a", "path_prefix: /administration | pool: a"], nil),
             (["path: /admin, host: a.test | DENY", "path: /Admin, host: b.test | pool: a"], nil),
             // Aliases.
+            (["path: / | AUTH, files: /srv", "| files: {directory: /srv, try: ['${path}', /index.html]}"], 1),
+            (["path: / | DENY", "| files: {directory: /srv, try: ['${path}', /index.html]}"], nil),
+            (["path: /a | AUTH, files: /srv", "| files: {directory: /srv, try: ['${path}', /index.html]}"], nil),
+            (["path: / | AUTH, pool: php", "| pool: php"], nil),
             (["path: /report/index.html | AUTH, files: /srv", "| files: /srv"], 1),
             ([#"path_regex: '.*\.html' | AUTH, files: /srv"#, "| files: /srv"], 1),
             (["path: /a.html | AUTH, files: /srv", "| files: {directory: /srv, try: ['${path}.html']}"], 1),

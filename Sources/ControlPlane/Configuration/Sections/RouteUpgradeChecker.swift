@@ -62,33 +62,56 @@ final class RouteUpgradeChecker {
 
     private func checkWhetherHidden(_ index: Int) {
         let (route, samples): (Route, [String]) = (routes[index], routes[index].match.samplePaths)
-        guard route.protection != .closure, let earlier = firstRoute(taking: samples, from: index),
-            routes[earlier].servesContent, route.addsProtection(to: routes[earlier], in: listener),
-            !route.match.acceptsWholeHosts || !route.match.coversHosts(of: routes[earlier].match)
-        else { return }
+        let hosts: [Route.Host?] = route.match.hosts.isEmpty ? [nil] : route.match.hosts
+        let takers: [Int] = hosts.compactMap { firstRoute(taking: samples, from: index, host: $0) }
+        guard route.protection != .closure, let earlier = takers.first(where: { hides($0, index) }) else { return }
         fields[index].reportUpgradeStep(
             "now protects its requests although \(fields[earlier].keyPath) takes them; move it before that route, "
                 + "or remove it if they are public"
         )
     }
 
+    /// Whether a route that takes a protected route's requests for one host gets its protection.
+    private func hides(_ earlier: Int, _ index: Int) -> Bool {
+        let (own, other): (Route.Match, Route.Match) = (routes[earlier].match, routes[index].match)
+        guard routes[earlier].servesContent, routes[index].addsProtection(to: routes[earlier], in: listener) else {
+            return false
+        }
+        if other.acceptsWholeHosts { return own.coversHosts(of: other) && !other.coversHosts(of: own) }
+        // A route for the same requests on some of the hosts is an exception.
+        let isWider: Bool = own.path != other.path && !own.samplePaths.allSatisfy { matches(index, $0) }
+        return own.coversHosts(of: other) || isWider || !other.coversIgnoringHostAndPath(own)
+    }
+
     /// Returns the step for a route that serves another spelling or an alias of a path that an earlier one protects.
     private func stepForOtherPath(of protected: Int, servedBy index: Int) -> String? {
-        let route: Route = routes[index]
-        let twins: [String] = route.match.literalPath.map { [$0] } ?? []
-        var paths: [String] = twins.filter { path in
+        let twins: [String] = routes[index].match.literalPath.map { [$0] } ?? []
+        let spellings: [String] = twins.filter { path in
             let toggled: String = path.hasSuffix("/") ? String(path.dropLast()) : path + "/"
             return path != "/" && [path, toggled].contains { matches(protected, $0, ignoresCase: true) }
         }
+        return (spellings + aliases(protectedBy: protected, servedBy: routes[index])).first {
+            matches(index, $0) && !matches(protected, $0) && firstRoute(taking: [$0], from: index) == nil
+        }
+        .map { "\(DiagnosticFormatter.sanitized($0)); if that path is public, give it an earlier route" }
+    }
+
+    private func aliases(protectedBy protected: Int, servedBy route: Route) -> [String] {
+        guard routes[protected].protection != .closure else { return [] }
+        var paths: [String] = []
         let named: [String] = route.namedFiles
         let files: [String] = named + (routes[protected].match.literalPath.map { [$0] } ?? [])
         for file in files where routes[protected].protection == .authentication || !named.contains(file) {
             if matches(protected, file) { paths += route.aliases(of: file) }
         }
-        return paths.first {
-            matches(index, $0) && !matches(protected, $0) && firstRoute(taking: [$0], from: index) == nil
+        // A fallback page is also protected under its other paths, such as `/` for `/index.html`.
+        if routes[protected].protection == .authentication || !matches(protected, "/") {
+            let isProtected: Bool = route.fallbackPages.flatMap(route.shortPaths).contains {
+                matches(protected, $0) && firstRoute(taking: [$0], from: protected) == nil
+            }
+            if isProtected { paths += route.pathsWithoutFile }
         }
-        .map { "\(DiagnosticFormatter.sanitized($0)); if that path is public, give it an earlier route" }
+        return paths
     }
 
     /// Returns the step for a fallback that takes the requests of a later, protected route.
@@ -101,16 +124,22 @@ final class RouteUpgradeChecker {
         else { return nil }
         let paths: [String] = [other.match.literalPath, route.match.literalPath, "/"].compactMap(\.self)
         guard let path = paths.first(where: { matches(fallback, $0) && matches(protected, $0) }),
-            firstRoute(taking: [path], from: protected) == nil
+            firstRoute(taking: [path], from: protected) == nil, firstRoute(taking: [path], from: fallback) == nil
         else { return nil }
+        guard isAuthentication || other.match.path == route.match.path else {
+            return "this fallback; move that route before it, or, if its paths are public during an outage, give them "
+                + "an earlier fallback with 'basic_auth: off'"
+        }
         return "this fallback; if it is public, add 'basic_auth: off' to it, or else protect it in the same way"
     }
 
     /// Returns the first earlier route that takes all requests which the route at `index` would get for the paths.
-    private func firstRoute(taking paths: [String], from index: Int) -> Int? {
+    ///
+    /// With `host`, only the requests for that host count.
+    private func firstRoute(taking paths: [String], from index: Int, host: Route.Host? = nil) -> Int? {
         (0..<index).first { earlier in
             let match: Route.Match = routes[earlier].match
-            return match.coversHosts(of: routes[index].match)
+            return (host.map(match.covers(host:)) ?? match.coversHosts(of: routes[index].match))
                 && (match.path == routes[index].match.path || paths.allSatisfy { matches(earlier, $0) })
                 && !routes[earlier].mayFallThrough && match.coversIgnoringHostAndPath(routes[index].match)
         }
@@ -145,20 +174,31 @@ extension Route {
     }
 
     /// The files that the route serves for paths without a file.
-    private var fallbackFiles: [String] {
-        (self.staticFiles?.tryPaths.filter { $0.hasPrefix("/") && !$0.contains(Files.pathVariable) } ?? [])
-            + self.fastCGIByPool.values.compactMap(\.rule.fallback)
+    private var fallbackFiles: [String] { fallbackPages + self.fastCGIByPool.values.compactMap(\.rule.fallback) }
+
+    fileprivate var fallbackPages: [String] {
+        self.staticFiles?.tryPaths.filter { $0.hasPrefix("/") && !$0.contains(Files.pathVariable) } ?? []
+    }
+
+    /// Examples of the paths for which the route serves a fallback.
+    fileprivate var pathsWithoutFile: [String] {
+        let start: String = match.literalPath ?? "/"
+        return [start, start + (start.hasSuffix("/") ? "" : "/") + "any-page"]
     }
 
     fileprivate var namedFiles: [String] { indexFileNames.map { "/" + $0 } + fallbackFiles }
 
     /// Returns other paths for which the route serves a file.
     fileprivate func aliases(of file: String) -> [String] {
+        shortPaths(of: file) + (fallbackFiles.contains(file) ? pathsWithoutFile : [])
+    }
+
+    /// Returns a file's path without its index name, or without a suffix that the route tries.
+    fileprivate func shortPaths(of file: String) -> [String] {
         let suffixes: [String] = (self.staticFiles?.tryPaths ?? []).filter { $0.hasPrefix(Files.pathVariable + ".") }
             .map { String($0.dropFirst(Files.pathVariable.count)) }
         let endings: [String] = indexFileNames.filter { file.hasSuffix("/" + $0) } + suffixes.filter(file.hasSuffix)
         return endings.map { String(file.dropLast($0.count)) }
-            + (fallbackFiles.contains(file) ? [match.literalPath ?? "/"] : [])
     }
 }
 
