@@ -4,14 +4,14 @@ extension Route {
         case authentication
         /// A fixed response with a status from 400 to 499.
         case denial
-        /// A fixed 503, which labels and Ingresses use in place of access rules that Apus cannot apply.
+        /// A fixed 5xx response, such as a tarpit, or the stand-in for access rules that Apus cannot apply.
         case closure
     }
 
     package var protection: Protection? {
         if case .respond(let response) = self.target, self.staticFiles == nil {
             if (400..<500).contains(response.status) { return .denial }
-            if response.status == 503, !self.match.dependsOnState { return .closure }
+            if response.status >= 500, !self.match.dependsOnState { return .closure }
         }
         return self.authenticates ? .authentication : nil
     }
@@ -51,6 +51,9 @@ extension Route.Match {
         default: false
         }
     }
+
+    /// Whether the conditions accept GET but not HEAD, which backends serve with the same code.
+    package var omitsHead: Bool { self.methods.contains("GET") && !self.methods.contains("HEAD") }
 
     /// Whether the conditions accept every host that the others do.
     package func coversHosts(of other: Self) -> Bool {

@@ -67,7 +67,7 @@ final class LenientPath: Sendable {
         if self.hasPlainVariants || subject.path != subject.folded, self.matchesIgnoringCase(subject, context) {
             return .letterCase
         }
-        guard subject.path.count > 1, self.outline?.hasExclusions != true else { return nil }
+        guard subject.path.count > 1, !self.hasExclusions else { return nil }
         if subject.path.last == Self.slash {
             return self.matchesIgnoringCase(Subject(subject.path.dropLast()), context) ? .finalSlash : nil
         }
@@ -83,11 +83,23 @@ final class LenientPath: Sendable {
     /// Whether the condition accepts every path that another does, as far as sample paths show.
     func covers(_ other: LenientPath, ignoringCase: Bool = false, _ context: RouteMatchContext) -> Bool {
         if self.condition == other.condition { return true }
-        return self.outline?.hasExclusions != true
+        return !self.hasExclusions
             && other.samples.allSatisfy {
                 Self.matches(self.original, $0, context)
                     || ignoringCase && self.matchesIgnoringCase(Subject($0), context)
             }
+    }
+
+    var isRegex: Bool { self.outline != nil }
+    var hasExclusions: Bool { self.outline?.hasExclusions == true }
+
+    /// Whether the condition accepts a path whatever the name is that leads to an alias, as `.*[.]css` does.
+    func ignoresName(in path: [UInt8], leadingTo alias: [UInt8], _ context: RouteMatchContext) -> Bool {
+        guard self.isRegex, !path.isEmpty else { return false }
+        let shared: Int = zip(path.dropLast(), alias.dropLast()).prefix { $0 == $1 }.count
+        let name: Int = path[..<shared].lastIndex(of: Self.slash).map { $0 + 1 } ?? 0
+        // Doubling the name's first byte gives another name of the same kind.
+        return Self.matches(self.original, Array(path[...name] + path[name...]), context)
     }
 
     private var samples: [[UInt8]] {
@@ -100,7 +112,7 @@ final class LenientPath: Sendable {
     }
 
     private func matchesIgnoringCase(_ subject: Subject, _ context: RouteMatchContext) -> Bool {
-        guard self.outline != nil else { return Self.matches(self.caseless, subject.folded, context) }
+        guard self.isRegex else { return Self.matches(self.caseless, subject.folded, context) }
         return subject.folded.starts(with: self.start) { $0 == ASCII.lowercased($1) }
             && (Self.matches(self.caseless, subject.folded, context)
                 || subject.path != subject.folded && Self.matches(self.caseless, subject.path, context))

@@ -38,6 +38,7 @@ final class ProtectionIndex: Sendable {
         let protected: [Int] = routes.indices.filter { protections[$0] != nil }
         var prefilter: SpellingPrefilter = SpellingPrefilter()
         for route in protected where !routes[route].match.acceptsAllPaths { prefilter.add(paths[route]) }
+        prefilter.omitsHead = protected.contains { routes[$0].match.omitsHead }
         (self.paths, self.protections, self.prefilter) = (paths, protections, prefilter)
         (self.protectedRoutes, self.allRoutes) = (index(of: protected), index(of: Array(routes.indices)))
         self.mayHide =

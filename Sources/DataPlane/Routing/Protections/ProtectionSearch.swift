@@ -4,8 +4,10 @@ package import HTTPWire
 /// A route whose authentication or denial applies to a request that another route has matched.
 package struct AppliedProtection {
     package enum Reason {
-        /// The route matches the path in another case, or with or without a final slash.
+        /// The route matches the path in another case, with or without a final slash, or as some backends split it.
         case spelling
+        /// The route matches GET, whose handler also serves the HEAD request.
+        case method
         /// The route matches another path of the requested file or script.
         case alias
         /// The matched route has taken the request from this later one.
@@ -59,6 +61,7 @@ package struct ProtectionSearch {
     private let budget: RuleMatchingCPUBudget
     private let groups: [CompiledRouteGroup]
     private let path: LenientPath.Subject
+    private let rawPath: UnsafeRawBufferPointer
     private let matched: Entry
     /// The route that would take the request if the matched one were no fallback; nil if none would.
     private var regular: Entry?
@@ -78,9 +81,8 @@ package struct ProtectionSearch {
         let indices: [Int] = router.groupIndices(for: request)
         (self.request, self.body, self.budget) = (request, body, budget)
         self.groups = indices.map { router.groups[$0] }
-        self.path = LenientPath.Subject(
-            RequestPath.normalized(skipsHostInPath ? RequestPath.strippingAuthority(request.path) : request.path)
-        )
+        self.rawPath = skipsHostInPath ? RequestPath.strippingAuthority(request.path) : request.path
+        self.path = LenientPath.Subject(RequestPath.normalized(self.rawPath))
         self.matched = Entry(
             group: router.groups[position.groupIndex],
             rank: indices.firstIndex(of: position.groupIndex) ?? indices.count,
@@ -92,7 +94,13 @@ package struct ProtectionSearch {
 
     /// Searches for other spellings of the request's path, and for hidden routes.
     package mutating func run() -> Outcome {
-        let found: [AppliedProtection] = self.matched.route.servesContent ? self.protections(of: nil) : []
+        var found: [AppliedProtection] = []
+        if self.matched.route.servesContent {
+            found = self.protections(of: self.path)
+            for reading in PathReadings.alternatives(of: self.rawPath) {
+                found += self.protections(of: LenientPath.Subject(reading), isReading: true)
+            }
+        }
         return self.budget.isRouteMatchAborted ? .aborted : self.needsBody ? .needsBody : .found(found)
     }
 
@@ -100,19 +108,21 @@ package struct ProtectionSearch {
     ///
     /// The request can no longer wait for its body, so a protection's body condition counts as met.
     package mutating func run(for aliases: [PathAlias]) -> Outcome {
-        let found: [AppliedProtection] = aliases.flatMap { self.protections(of: $0) }
+        let found: [AppliedProtection] = aliases.flatMap { self.protections(of: .init($0.path), alias: $0) }
         return self.budget.isRouteMatchAborted ? .aborted : .found(found)
     }
 
     // MARK: Rules
 
-    private mutating func protections(of alias: PathAlias?) -> [AppliedProtection] {
-        let subject: LenientPath.Subject = alias.map { LenientPath.Subject($0.path) } ?? self.path
+    private mutating func protections(of subject: LenientPath.Subject, alias: PathAlias? = nil, isReading: Bool = false)
+        -> [AppliedProtection]
+    {
         var found: [AppliedProtection] = []
         var others: [Entry]?
         for entry in self.candidates(for: subject.indexKey, in: \.protections?.protectedRoutes) {
             guard entry != self.matched, self.isInScope(entry, alias: alias),
-                let distance = self.distance(of: entry, to: subject), self.matchesHead(entry),
+                let distance = self.distance(of: entry, to: subject), self.matchesHead(entry, orGet: true),
+                !isReading || self.depends(entry, onReading: subject),
                 self.isInEffect(entry, alias: alias, subject: subject), self.matchesBody(entry) != false
             else { continue }
             let denies: Bool = entry.protection != .authentication
@@ -129,7 +139,7 @@ package struct ProtectionSearch {
                 AppliedProtection(
                     position: entry.compiled.routePosition,
                     target: entry.compiled.target,
-                    reason: alias != nil ? .alias : entry < self.matched ? .spelling : .hiddenRoute,
+                    reason: self.reason(for: entry, alias: alias),
                     denies: denies
                 )
             )
@@ -138,12 +148,28 @@ package struct ProtectionSearch {
         return found
     }
 
+    private func reason(for entry: Entry, alias: PathAlias?) -> AppliedProtection.Reason {
+        if alias != nil { return .alias }
+        if self.isHeadRequest, !self.matchesHead(entry) { return .method }
+        return entry < self.matched ? .spelling : .hiddenRoute
+    }
+
+    /// Whether a protection needs another reading of the path to match.
+    private func depends(_ entry: Entry, onReading reading: LenientPath.Subject) -> Bool {
+        // A page that the regex exempts stays public with `;jsessionid=`.
+        let hasSameDepth: Bool =
+            reading.path.count { $0 == LenientPath.slash } == self.path.path.count { $0 == LenientPath.slash }
+        return !(hasSameDepth && entry.path.hasExclusions) && self.distance(of: entry, to: self.path) == nil
+    }
+
     /// Rules out most protections by their position alone.
     private func isInScope(_ entry: Entry, alias: PathAlias?) -> Bool {
         if entry < self.matched {
-            return !entry.route.match.acceptsAllPaths && (alias == nil || entry.protection != .closure)
+            return (!entry.route.match.acceptsAllPaths || self.isHeadRequest && entry.route.match.omitsHead)
+                && (alias == nil || entry.protection != .closure)
         }
-        return entry.protection != .closure && (self.matched.mayHide || alias?.frontController != nil)
+        guard entry.protection != .closure else { return false }
+        return self.matched.mayHide || alias.map { $0.frontController != nil || self.matched.path.isRegex } == true
     }
 
     /// Whether the order of the routes lets a protection apply; an earlier route is otherwise an exception to it.
@@ -170,6 +196,7 @@ package struct ProtectionSearch {
         {
             return true
         }
+        if let alias, self.bypasses(regular, entry, through: alias, subject) { return true }
         guard regular.mayHide, regular.path.covers(entry.path, self.context(for: regular)) else { return false }
         if self.hides(regular, entry) { return true }
         // A variant of a route that hides the protection, such as its canary, is no exception either.
@@ -177,6 +204,19 @@ package struct ProtectionSearch {
         return self.candidates(for: subject.path, in: \.routeIndex).contains {
             regular < $0 && $0 < entry && $0.mayHide && $0.route.match.path == path && self.hides($0, entry)
         }
+    }
+
+    /// Whether a route reaches the file or script of a later protection without naming it, as with `/a.php/x.css`.
+    private func bypasses(_ earlier: Entry, _ later: Entry, through alias: PathAlias, _ subject: LenientPath.Subject)
+        -> Bool
+    {
+        guard alias.frontController == nil, self.distance(of: earlier, to: subject) != .exact,
+            self.distance(of: later, to: subject) != .finalSlash,
+            earlier.path.ignoresName(in: self.path.path, leadingTo: alias.path, self.context(for: earlier))
+        else { return false }
+        // A route is an exception for the protected paths that it matches, unless it only matches their path info.
+        let hasPathInfo: Bool = self.path.path.starts(with: alias.path + [LenientPath.slash])
+        return hasPathInfo || self.distance(of: later, to: self.path) == nil
     }
 
     /// Whether a protection of `/dir` only returns that path to the rule outside a later route for `/dir/`.
@@ -227,7 +267,7 @@ package struct ProtectionSearch {
                 !own.coversIgnoringHostAndPath(other) || !own.coversHosts(of: other)
             else { return false }
         }
-        return self.matchesHead(entry) && self.matchesBody(entry) == true
+        return self.matchesHead(entry, orGet: true) && self.matchesBody(entry) == true
     }
 
     private mutating func findRegularRoute() {
@@ -271,9 +311,14 @@ package struct ProtectionSearch {
             ? entry.path.distance(to: subject, context) : nil
     }
 
-    /// Whether the request meets a route's conditions besides host, path and body.
-    private func matchesHead(_ entry: Entry) -> Bool {
-        entry.compiled.firstFailedConditionAfterPath(self.context(for: entry, readsAttributes: true)) == nil
+    private var isHeadRequest: Bool { self.request.parser.request.method == .head }
+
+    /// Whether the request meets a route's conditions besides host, path and body; with `orGet`, HEAD passes for GET.
+    private func matchesHead(_ entry: Entry, orGet: Bool = false) -> Bool {
+        entry.compiled.firstFailedConditionAfterPath(
+            self.context(for: entry, readsAttributes: true),
+            ignoresMethod: orGet && self.isHeadRequest && entry.route.match.omitsHead
+        ) == nil
     }
 
     /// Whether the request meets a route's body condition; nil if the body is unread.

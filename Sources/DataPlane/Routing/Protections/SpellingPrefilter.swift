@@ -4,6 +4,8 @@ struct SpellingPrefilter: Sendable {
     private var initials: UInt64 = 0
     /// The same for the conditions that have ``LenientPath/hasPlainVariants``.
     private var initialsWithPlainVariants: UInt64 = 0
+    /// Whether a protection matches GET but not HEAD.
+    var omitsHead: Bool = false
 
     mutating func add(_ path: LenientPath) {
         let bits: UInt64 = path.start.count > 1 && path.start[1] < 0x80 ? Self.bit(of: path.start[1]) : .max
@@ -14,15 +16,18 @@ struct SpellingPrefilter: Sendable {
     mutating func add(_ other: Self) {
         self.initials |= other.initials
         self.initialsWithPlainVariants |= other.initialsWithPlainVariants
+        self.omitsHead = self.omitsHead || other.omitsHead
     }
 
     /// Whether a normalized path may match a protection leniently, given that it does not match exactly.
+    ///
+    /// `isAsSent` is false if the path needed normalization, and so may have other readings.
     @inline(__always)
-    func admits(_ path: UnsafeRawBufferPointer) -> Bool {
-        guard path.count > 1 else { return false }
+    func admits(_ path: UnsafeRawBufferPointer, isAsSent: Bool) -> Bool {
+        guard path.count > 1 else { return !isAsSent }
         let bit: UInt64 = Self.bit(of: path[1])
         guard self.initials & bit != 0 else { return false }
-        return self.initialsWithPlainVariants & bit != 0 || path.last == LenientPath.slash
+        return !isAsSent || self.initialsWithPlainVariants & bit != 0 || path.last == LenientPath.slash
             || path.contains { $0.isUppercaseLetter || $0 >= 0x80 }
     }
 

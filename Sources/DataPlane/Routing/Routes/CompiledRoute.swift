@@ -154,9 +154,9 @@ final class CompiledRoute: @unchecked Sendable {
     }
 
     /// Returns the first failed condition other than host, path and body, if any.
-    func firstFailedConditionAfterPath(_ request: RouteMatchContext) -> RouteCondition? {
+    func firstFailedConditionAfterPath(_ request: RouteMatchContext, ignoresMethod: Bool = false) -> RouteCondition? {
         if let client = self.clientCondition, !client.matches(request.client.address) { return .client }
-        if !self.methods.isEmpty {
+        if !self.methods.isEmpty, !ignoresMethod {
             let method = request.parser.request.methodName.slice(of: request.headBytes)
             guard self.methods.contains(where: { $0.isEqual(to: method) }) else { return .method }
         }

@@ -81,7 +81,12 @@ package final class Router: Sendable {
 
     /// Whether another route than the one at `position` may protect one of the aliases.
     package func mayProtect(_ aliases: [PathAlias], from position: RouteTablePosition) -> Bool {
-        aliases.contains { self.mayHide(position) || $0.path.withUnsafeBytes(self.prefilter.hasInitial) }
+        aliases.contains {
+            self.mayHide(position) || $0.path.withUnsafeBytes(self.prefilter.hasInitial)
+                // The prefilter omits catch-alls, which also protect a script that a regex reaches through path info.
+                || $0.routePart == nil
+                    && self.groups[position.groupIndex].protections?.paths[position.indexInGroup].isRegex == true
+        }
     }
 
     private func mayHide(_ position: RouteTablePosition) -> Bool {
@@ -112,8 +117,8 @@ package final class Router: Sendable {
         skipsHostInPath: Bool = false
     ) -> RouteMatchResult {
         if let target = self.catchAllTarget { return RouteMatchResult(target: target) }
-        let path = skipsHostInPath ? RequestPath.strippingAuthority(request.path) : request.path
-        return self.withNormalizedPath(path, of: request) { path in
+        let rawPath = skipsHostInPath ? RequestPath.strippingAuthority(request.path) : request.path
+        return self.withNormalizedPath(rawPath, of: request) { path in
             var found = self.groups[0].findRoute(for: request, path: path, body: body, budget: budget)
             func search(_ bucket: Int) {
                 for group in self.groupIndicesByHostBucket[bucket] {
@@ -126,7 +131,10 @@ package final class Router: Sendable {
                 search(DynamicRouteGroup.wildcardBucketIndex)
             }
             if self.hasProtections, found.isMatch {
-                found.mayBeProtected = self.prefilter.admits(path) || self.mayHide(found.routePosition)
+                found.mayBeProtected =
+                    self.prefilter.admits(path, isAsSent: path.baseAddress == rawPath.baseAddress)
+                    || self.mayHide(found.routePosition)
+                    || self.prefilter.omitsHead && request.parser.request.method == .head
             }
             return budget.isRouteMatchAborted ? RouteMatchResult(target: .ambiguous) : found
         }

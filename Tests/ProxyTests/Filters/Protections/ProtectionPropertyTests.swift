@@ -58,7 +58,7 @@ import Testing
                 text += random.chance(60) ? other : "%" + String(Array(other.utf8)[0], radix: 16)
             }
         }
-        return text + random.element(["", "", "", "/", "//", "/.", ";v=1", "/x"])
+        return text + random.element(["", "", "", "/", "//", "/.", ";v=1", "/x", "/x.css"])
     }
 
     /// Returns the lowercase paths that a lenient backend may read in a target, without a final slash.
@@ -81,7 +81,8 @@ import Testing
             let names = ["admin", "Reports", "db", "a1", "Z"].prefix(1 + random.below(5))
             let sections = names.map { self.section($0, on: server, &random) }
             let node = try ProtectedNode(
-                sections.flatMap(\.routes) + [server.target],
+                random.element([[], ["match: {path_regex: '.*[.]css'}, \(server.target)"]])
+                    + sections.flatMap(\.routes) + [server.target],
                 files: names.flatMap { ["/\($0)/index.html", "/\($0)/pub.txt"] }
             )
             for section in sections { try self.check(section, on: server, of: node, &random) }

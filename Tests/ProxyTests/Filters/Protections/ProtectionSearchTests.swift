@@ -51,6 +51,42 @@ struct ProtectionSearchTests {
         try self.check(["match: {path_regex: '\(regex)'}, DENY", "pool: app"], [denied: "403", open: "="])
     }
 
+    @Test func aRegexCoversThePathAsOtherBackendsSplitIt() throws {
+        try self.check(
+            [
+                "match: {path: /users/all/secret}, pool: app",
+                "match: {path_regex: '/users/[^/]+/secret'}, AUTH, pool: app", "match: {path_regex: '.*[.]bak'}, DENY",
+                "match: {path_regex: '/id/(?!login$)[^/]+'}, DENY", "pool: app",
+            ],
+            [
+                "/users/a%2fb/secret": "401", "/users/a%5Cb/secret": "401", "/users/a\\b/secret": "401",
+                "/users/;x/secret": "401", "/users%2Fa%5cb/secret": "401", "/USERS;v/a%2Fb/secret/": "401",
+                "/x;.bak": "403", "/id/a%2fb": "403", "/users/a%2fb/name": "=", "/users/a/b/secret": "=",
+                "/users/all/secret;s=1": "=", "/Users/all/secret;s=1": "=", "/id/login;s=1": "=",
+            ]
+        )
+    }
+
+    @Test(arguments: [500, 501, 503])
+    func aFixedServerErrorCoversOtherSpellings(status: Int) throws {
+        try self.check(
+            ["match: {path: /a}, respond: {status: \(status)}", "pool: app"],
+            ["/A": "\(status)", "/b": "="]
+        )
+    }
+
+    @Test(arguments: ["path_prefix: /a,", ""])
+    func aProtectionOfGetCoversHead(path: String) throws {
+        let node = try ProtectedNode([
+            "match: {path: /a/pub, methods: GET}, pool: app", "match: {path: /a/up, methods: HEAD}, pool: app",
+            "match: {\(path) methods: GET}, AUTH, pool: app", "pool: app",
+        ])
+        let results = try ["/a", "/A", "/a/pub", "/a/up"].map { try node.fetch($0, method: "HEAD") }
+        #expect(results == ["401", "401", "app /a/pub", "app /a/up"])
+        #expect(try node.fetch("/a", [ProtectedNode.password], method: "HEAD") == "app /a")
+        #expect(try node.fetch("/a", method: "DELETE") == "app /a")
+    }
+
     @Test func anExceptionStaysPublicOnlyForItsOwnContent() throws {
         try self.check(
             [
@@ -192,6 +228,32 @@ struct ProtectionSearchTests {
         try self.check(
             ["match: {path_prefix: /index.php}, pool: php", "match: {path: /a}, DENY", "respond: {status: 404}"],
             ["/index.php/a": "403", "/index.php/b": "php /index.php"]
+        )
+    }
+
+    @Test(arguments: ["path: /export.php", "path_regex: '.*[.]php'", "path_prefix: /"])
+    func anEarlierRouteOpensOnlyTheScriptsThatItNames(match: String) throws {
+        let open = [".*[.](css|js)", "/export[.]php/pub/.*", "/(login|join)", "/open[.]php(/.*)?"]
+        try self.check(
+            open.map { "match: {path_regex: '\($0)'}, files: DIR, pool: php" } + ["match: {\(match)}, AUTH, pool: php"],
+            [
+                "/export.php/x.css": "401", "/app.js": "file /app.js", "/export.php/pub/a": "php /export.php",
+                "/login": "php /index.php", "/open.php/x.css": "php /open.php",
+            ]
+        )
+    }
+
+    @Test(arguments: [
+        (".*/", "/report/index.html", "/report/", "401"), (".*[.]gz", "/plan.html", "/plan.html.gz", "401"),
+        ("/[a-z]+", "/plan.html", "/plan", "401"), (".*[.]css", "/index.html", "/x.css", "401"),
+        ("/(report|news)/", "/report/index.html", "/report/", "file /report/index.html"),
+        ("/share/.*", "/index.html", "/share/a", "file /index.html"),
+    ])
+    func anEarlierRouteOpensOnlyTheFilesThatItNames(regex: String, file: String, path: String, result: String) throws {
+        let files = "files: {directory: DIR, precompressed: true, try: ['${path}', '${path}.html', /index.html]}"
+        try self.check(
+            ["match: {path_regex: '\(regex)'}, \(files)", "match: {path: \(file)}, AUTH, files: DIR"],
+            [path: result]
         )
     }
 

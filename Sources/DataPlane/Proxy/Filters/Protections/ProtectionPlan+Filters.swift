@@ -66,6 +66,7 @@ extension AppliedProtection {
     fileprivate func cause(routeNumber: Int) -> String {
         switch self.reason {
         case .spelling: "route #\(routeNumber) protects another spelling of this path"
+        case .method: "route #\(routeNumber) protects GET, and so HEAD"
         case .alias: "route #\(routeNumber) protects this file or script under another path"
         case .hiddenRoute: "hidden route #\(routeNumber) protects this path"
         }
