@@ -166,6 +166,18 @@ struct ProtectionSearchTests {
         #expect(try node.fetch("/A", headers, method: "OPTIONS") == status)
     }
 
+    @Test(arguments: ["AUTH, pool: app", "DENY"]) func noCORSHeaderIsRepeated(protection: String) throws {
+        let cors = "cors: {origins: ['https://b.test'], credentials: true}"
+        let node = try ProtectedNode(["match: {path: /a}, \(cors), \(protection)", "\(cors), pool: app"])
+        let client = try node.harness.client()
+        client.send("GET /A HTTP/1.1\r\nHost: a.test\r\nOrigin: https://b.test\r\n\r\n")
+        node.harness.settle()
+        #expect(client.text.hasPrefix("HTTP/1.1 40"))
+        for header in ["vary: origin", "access-control-allow-origin:", "access-control-allow-credentials:"] {
+            #expect(client.text.lowercased().ranges(of: header).count == 1, "\(header)")
+        }
+    }
+
     @Test func aReloadAddsAndRemovesProtections() throws {
         let node = try ProtectedNode(["pool: app"])
         try node.reload(["match: {path: /a}, DENY", "pool: app"])

@@ -36,10 +36,19 @@ extension ProtectionPlan {
 
     /// Returns the protections' filters, followed by the matched route's `remaining` ones unless another responds.
     func chain(before remaining: [any HTTPFilter]) -> FilterChain? {
-        guard self.respondingRoute == nil else { return FilterChain(self.filters, hasMarkers: true) }
+        guard self.respondingRoute == nil else { return Self.chain(of: self.filters) }
         // The route's cache keys ignore the user whom another route has authenticated.
         let uncached: [any HTTPFilter] = remaining.filter { !($0 is CacheFilter) }
-        return FilterChain(self.filters + [ProtectionMarker()] + uncached, hasMarkers: true)
+        return Self.chain(of: self.filters + [ProtectionMarker()] + uncached)
+    }
+
+    /// Keeps only the last CORS rules, which are the responding route's if it has any, so that no header is repeated.
+    private static func chain(of filters: [any HTTPFilter]) -> FilterChain? {
+        let last: Int? = filters.lastIndex { $0 is CORSFilter }
+        return FilterChain(
+            filters.indices.map { $0 == last || !(filters[$0] is CORSFilter) ? filters[$0] : nil },
+            hasMarkers: true
+        )
     }
 }
 
