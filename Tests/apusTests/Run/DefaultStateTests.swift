@@ -6,10 +6,12 @@ import Testing
 
 @testable import apus
 
-// An existing system directory could be used instead, and belongs to whoever runs the tests.
 @Suite(
     "State without a state_directory",
-    .enabled(if: access("/var/lib/apus", F_OK) != 0),
+    .enabled(
+        if: access("/var/lib/apus", W_OK) != 0 || access("/var/lib/apus/configuration-path", F_OK) == 0,
+        "the test would take over /var/lib/apus, which exists but belongs to no configuration file"
+    ),
     .sockets,
     .timeLimit(.minutes(3)),
     DedicatedThreadsTrait.blocking
