@@ -11,7 +11,7 @@ extension Configuration {
         package var tokenFile: String?
         /// Which admin addresses accept state-changing commands; all by default.
         package var commandPolicy: CommandPolicy
-        /// Whether anyone who reaches a TCP port may drain, set weights and reload, as `commands: all` asks.
+        /// Whether anyone who reaches a TCP port may drain, set weights and reload, because `commands: all` is set.
         package var opensBasicCommands: Bool
 
         /// Which of the admin API's listening addresses accept state-changing commands.

@@ -12,7 +12,7 @@ package struct DynamicConfigDiagnostic: Sendable, Hashable, CustomStringConverti
     package var isAdvisory: Bool = false
     /// Whether the previous release served the object, so that an upgrade must wait for the fix.
     package var isUpgradeStep: Bool = false
-    /// Whether the object is served without a limit, header removal or cookie flag that it asks for.
+    /// Whether the object is served without a limit, header removal or cookie flag that it specifies.
     package var losesProtection: Bool = false
 
     package init(origin: String, keyPath: String, message: String, isWarning: Bool = false) {

@@ -36,7 +36,7 @@ open class Connection: SocketEventSource {
     /// Sends the bytes queued by ``enqueue(_:)``.
     open func flush() { preconditionFailure("abstract") }
 
-    /// Makes the connection ask `permit` before each system call that sends, and wait or reset itself if denied.
+    /// Makes the connection check `permit` before each system call that sends, and wait or reset itself if denied.
     ///
     /// A connection keeps its first permit.
     package func requirePermit(_ permit: WritePermit) {}

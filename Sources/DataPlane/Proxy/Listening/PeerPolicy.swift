@@ -15,7 +15,7 @@ struct PeerPolicy: Sendable, Equatable {
     /// The proxies whose forwarding headers are trusted.
     let trustedProxies: TrustedProxies
     let trustedForwardingHeaders: TrustedForwardingHeaders
-    /// The forwarding headers that are accepted from all other peers; empty unless an ingress ConfigMap asks for them.
+    /// The forwarding headers that are accepted from all other peers; empty unless an ingress ConfigMap enables them.
     private let anyPeerHeaders: TrustedForwardingHeaders
     let clientIPResolver: ClientIPResolver?
     /// Whether `accept_proxy`, `client_ip_header` or trusted proxies are configured.

@@ -2,9 +2,9 @@ import ApusConfiguration
 import HTTPWire
 import Routing
 
-/// The headers in which the routes of any listener tell each pool who the user is.
+/// The headers in which the routes of any listener send the user's identity to each pool.
 ///
-/// A backend cannot tell through which route a request came, so every route to the pool must strip them.
+/// A backend cannot see through which route a request came, so every route to the pool must strip them.
 struct PoolIdentityHeaders: Sendable {
     /// The headers that each route of one listener must strip, besides those that the listener strips anyway.
     final class ByRoute: Sendable {
