@@ -286,7 +286,7 @@ is_run_elsewhere() {
         # Packaging/check-repository.sh
         'sudo wget '*/apus.sources* | 'sudo apt update && sudo apt install apus'* | 'git tag '* | *Packaging/release.sh*) ;;
         # Packaging/check-first-day.sh
-        'sudo /usr/libexec/apus/'* | 'apus import /etc/nginx/'* | 'ssh lb-1.example.com '* | *'apus members '*) ;;
+        'sudo /usr/libexec/apus/'* | 'apus import /etc/nginx/'* | *'apus members '*) ;;
         'sudo cp apus.yaml '* | 'sudo runuser '* | 'curl --silent --include '* | 'diff old new') ;;
         # Packaging/check-install.sh
         'sudo apt install '* | 'sudo systemctl '* ) ;;
@@ -315,8 +315,8 @@ is_run_elsewhere() {
 check_all_are_run() {
     local line
     for line in "${COMMANDS[@]}"; do
-        # Integration/checks/tutorial and Integration/checks/deploys run these whole pages.
-        if [[ $line == docs/getting-started.md:* || $line == docs/deploying.md:* ]]; then continue; fi
+        # Integration/checks/tutorial, Integration/checks/deploys and the compose scenario several-hosts run these whole pages.
+        case ${line%%:*} in docs/getting-started.md | docs/deploying.md | docs/several-hosts.md) continue ;; esac
         if [[ $'\n'$(printf '%s\n' "${RUN[@]}")$'\n' == *$'\n'"$line"$'\n'* ]] || is_run_elsewhere "${line#*: }"; then continue; fi
         fail "no check runs the command in $line"
     done

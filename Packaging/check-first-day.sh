@@ -265,25 +265,22 @@ not_listening() {
     ! on ss --listening --tcp --processes --no-header '( sport = :80 or sport = :443 )' | grep --quiet "\"$1\""
 }
 
+# Joins two hosts whose instances are already running. The compose scenario several-hosts covers new hosts.
 check_second_host() {
     local number
     connect_hosts "$SUITE-1" 192.0.2.1/24 "$SUITE-2" 192.0.2.2/24
-    # A stub for ssh prints the first host's cluster key.
-    on_host "$SUITE-1" cat /etc/apus/cluster.key | on_host "$SUITE-2" sh -c 'cat >/srv/key'
-    on_host "$SUITE-2" sh -c 'printf "#!/bin/sh\ncat /srv/key\n" >/usr/local/bin/ssh; chmod 755 /usr/local/bin/ssh'
+    on_host "$SUITE-1" cat /etc/apus/cluster.key | on_host "$SUITE-2" sh -c 'cat >/etc/apus/cluster.key'
     for number in 1 2; do
         HOST=$SUITE-$number
-        on sh -c 'printf "192.0.2.1 lb-1.example.com\n192.0.2.2 lb-2.example.com\n" >>/etc/hosts'
-        put docs/clusters.md Clusters
-        on sed -i "s/name: lb-1,/name: lb-$number,/" /etc/apus/apus.yaml
-        if ((number == 2)); then typed docs/clusters.md 'ssh '; fi
-        typed docs/clusters.md 'sudo /usr/libexec/apus/rolling-restart'
+        put docs/several-hosts.md 'Configure and start Apus'
+        on sed -i 's/^  join: .*/  join: ["192.0.2.1:7946", "192.0.2.2:7946"]/' /etc/apus/apus.yaml
+        inline docs/several-hosts.md 'sudo /usr/libexec/apus/rolling-restart'
     done
     expect "all instances are one cluster" wait_until 20 has_members 4
-    typed docs/clusters.md 'sudo apus members --check'
-    on apus drain web/10.0.1.10:8000 >/dev/null
+    expect "  and reach one another" on apus members --check
+    on apus drain web/10.0.1.11:8000 >/dev/null
     HOST=$SUITE-1
-    expect "an override set on one host applies on the other" wait_until 5 on sh -c 'apus pools | grep "10.0.1.10:8000.*drain"'
+    expect "an override set on one host applies on the other" wait_until 5 on sh -c 'apus pools | grep "10.0.1.11:8000.*drain"'
 }
 
 has_members() {

@@ -36,7 +36,7 @@ struct DocumentationExampleTests {
 
     /// The words of a line up to a comment, a pipe or a redirection.
     private static func words(_ line: String) -> [String] {
-        let ends: Set<Substring> = ["|", "#", "&&"]
+        let ends: Set<Substring> = ["|", "#", "&&", "||"]
         return line.split(separator: " ").prefix { !ends.contains($0) && !$0.hasPrefix(">") && !$0.hasPrefix("2>") }
             .map { $0.filter { $0 != "'" && $0 != "\"" } }
     }
