@@ -155,6 +155,13 @@ broken_autoscaling() {
     # shellcheck disable=SC2016
     shim host1 apus 'if [ "$1" = ban ]; then set -- "$@" --for 5s; fi; exec /usr/bin/apus "$@"'
 }
+# `apus reload` reloads only the first instance. The scenario installs the package that it finds on host 1.
+broken_several_hosts() {
+    on host1 "dpkg-deb --raw-extract /srv/apus.deb /srv/broken && mkdir -p /srv/broken$SHIM"
+    # shellcheck disable=SC2016
+    SHIM=/srv/broken$SHIM shim host1 apus 'if [ "$1" = reload ]; then set -- "$@" --instance 1; fi; exec /usr/bin/apus "$@"'
+    on host1 'mv /srv/apus.deb /srv/whole.deb && dpkg-deb -Znone --build /srv/broken /srv/apus.deb >/dev/null && rm -r /srv/broken'
+}
 
 # Starts all hosts, since scenarios may have stopped some: faults are written to the hosts' disks.
 start_hosts() {
@@ -170,6 +177,7 @@ mend() {
     start_hosts
     on_all "rm -f /etc/systemd/system/apus@.service.d/broken.conf $SHIM/iptables $SHIM/apus $SHIM/seq && systemctl daemon-reload
         if test -e /opt/scene/whole.yaml; then mv /opt/scene/whole.yaml /opt/scene/apus.yaml; fi
+        if test -e /srv/whole.deb; then mv /srv/whole.deb /srv/apus.deb; fi
         iptables --flush INPUT && iptables --flush OUTPUT
         # Running nodes may still have the earlier configuration.
         systemctl restart apus@1.service apus@2.service"

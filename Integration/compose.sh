@@ -74,7 +74,7 @@ make_images() {
     cp --preserve=timestamps "$(type -P pebble)" "$context/pebble"
     # The images keep these modes, and their services do not run as root.
     chmod -R a+rX "$context"
-    for target in tools host; do
+    for target in bare tools host; do
         DOCKER_BUILDKIT=0 docker build --quiet --network none --target "$target" --build-arg "BASE=$base" \
             --tag "apus-compose-$target" "$context" >"$SCRATCH/image-$target.log" 2>&1 ||
             die "the image apus-compose-$target could not be built: $(tail -n 5 "$SCRATCH/image-$target.log")"
@@ -108,8 +108,12 @@ require_docker_group() {
         env "${variables[@]}" "$0" "$@"
 }
 
+remove_scene() {
+    compose --profile cloud --profile bare down --timeout 5
+}
+
 start_scene() {
-    if [[ -z ${APUS_COMPOSE_KEEP:-} ]]; then compose --profile cloud down --timeout 5 >"$SCRATCH/compose.log" 2>&1 || true; fi
+    if [[ -z ${APUS_COMPOSE_KEEP:-} ]]; then remove_scene >"$SCRATCH/compose.log" 2>&1 || true; fi
     log "starting the test environment"
     compose up --detach >>"$SCRATCH/compose.log" 2>&1 || die "the test environment failed to start: $(tail -n 5 "$SCRATCH/compose.log")"
 }
@@ -122,7 +126,7 @@ end_scene() {
     if [[ -n ${APUS_COMPOSE_KEEP:-} ]]; then
         log "the test environment is still running: docker exec -it apus-compose-host1 bash"
     else
-        compose --profile cloud down --timeout 5 >>"$SCRATCH/compose.log" 2>&1 || true
+        remove_scene >>"$SCRATCH/compose.log" 2>&1 || true
         end_containers
     fi
     exit "$status"
@@ -132,7 +136,7 @@ end_kept_scene() {
     mkdir -p "$SCRATCH"
     start_engine "$SCRATCH/engine.log"
     require_compose
-    compose --profile cloud down --timeout 5 >>"$SCRATCH/compose.log" 2>&1 ||
+    remove_scene >>"$SCRATCH/compose.log" 2>&1 ||
         die "the test environment failed to stop: $(tail -n 5 "$SCRATCH/compose.log")"
     end_containers
 }

@@ -17,6 +17,11 @@ x-host: &host
   security_opt: [seccomp=unconfined, apparmor=unconfined]
   tmpfs: [/run, /run/lock]
 
+x-bare: &bare
+  <<: *host
+  image: apus-compose-bare
+  profiles: [bare]
+
 x-program: &program
   image: apus-compose-tools
   command: [python3, /opt/scene/backend.py]
@@ -100,6 +105,47 @@ services:
     command: [python3, /opt/scene/grpc_backend.py]
     networks:
       backends: {ipv4_address: 10.231.73.50}
+
+  # The machines of docs/several-hosts.md, which the scenario `several-hosts` creates and removes.
+  lb-1:
+    <<: *bare
+    container_name: apus-compose-lb-1
+    hostname: lb-1
+    networks:
+      front: {ipv4_address: 10.231.71.61}
+      backends: {ipv4_address: 10.231.73.61}
+
+  lb-2:
+    <<: *bare
+    container_name: apus-compose-lb-2
+    hostname: lb-2
+    networks:
+      front: {ipv4_address: 10.231.71.62}
+      backends: {ipv4_address: 10.231.73.62}
+
+  lb-3:
+    <<: *bare
+    container_name: apus-compose-lb-3
+    hostname: lb-3
+    networks:
+      front: {ipv4_address: 10.231.71.63}
+      backends: {ipv4_address: 10.231.73.63}
+
+  lb-4:
+    <<: *bare
+    container_name: apus-compose-lb-4
+    hostname: lb-4
+    networks:
+      front: {ipv4_address: 10.231.71.64}
+      backends: {ipv4_address: 10.231.73.64}
+
+  l4:
+    <<: *bare
+    container_name: apus-compose-l4
+    hostname: l4
+    networks:
+      public: {ipv4_address: 10.231.70.60}
+      front: {ipv4_address: 10.231.71.60}
 
   # Apus as an alternative L4 load balancer; only the scenario `own-front` uses it.
   own-front:

@@ -25,7 +25,7 @@ on_host tutorial useradd --create-home --home-dir /srv/reader --shell /bin/bash 
 put /etc/sudoers.d/reader <<<'reader ALL=NOPASSWD: ALL'
 put "/srv/reader/.build-deb/${DEB##*/}" <"$DEB"
 put /srv/page.md <"$APUS_ROOT/docs/getting-started.md"
-put /srv/follow.py <"$APUS_ROOT/Integration/checks/tutorial/follow.py"
+put /srv/follow.py <"$SUPPORT/follow.py"
 on_host tutorial timeout 600 runuser --login reader --command 'python3 /srv/follow.py /srv/page.md' ||
     die "the tutorial failed: $(on_host tutorial sh -c 'tail /srv/reader/apus-tutorial/node-*.log')"
 wait_until 60 on_host tutorial sh -c '! ss --listening --tcp --numeric | grep ":80 "' || die "port 80 is still open after the tutorial"

@@ -1,6 +1,10 @@
 # The images of the test environment. BASE is the Debian host of ../../support/host-image.sh: systemd, and all tools.
 ARG BASE
 
+# A machine on which Apus is not installed yet.
+FROM ${BASE} AS bare
+LABEL apus-compose=bare
+
 # The layer 4 load balancer, the backends and the client: one program each, without systemd.
 FROM ${BASE} AS tools
 LABEL apus-compose=tools

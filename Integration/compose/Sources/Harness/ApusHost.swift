@@ -47,13 +47,7 @@ package struct ApusHost: Sendable, Hashable {
     package var instances: [Instance] { [instance(1), instance(2)] }
 
     /// Waits until systemd has finished booting.
-    func awaitBoot() async throws {
-        try await eventually("\(container) has booted", within: .seconds(30), every: .milliseconds(200)) {
-            let state = try await Command.result(
-                ["docker", "exec", Docker.prefix + container, "systemctl", "is-system-running"])
-            return ["running", "degraded"].contains(state.text)
-        }
-    }
+    func awaitBoot() async throws { try await Docker.awaitBoot(of: container) }
 
     /// Runs a shell command on the host.
     ///

@@ -45,6 +45,15 @@ package enum Docker {
         try await run(in: container, ["sh", "-c", line], within: limit)
     }
 
+    /// Waits until systemd has finished booting in a container.
+    static func awaitBoot(of container: String) async throws {
+        try await eventually("\(container) has booted", within: .seconds(30), every: .milliseconds(200)) {
+            let state = try await Command.result(
+                ["docker", "exec", prefix + container, "systemctl", "is-system-running"])
+            return ["running", "degraded"].contains(state.text)
+        }
+    }
+
     /// Kills all processes of a container at once, as a power cut would.
     ///
     /// - Parameter container: The container's short name.

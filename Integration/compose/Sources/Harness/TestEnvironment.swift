@@ -79,7 +79,6 @@ package enum TestEnvironment {
     ///   - directory: The directory, which is created.
     ///   - since: The start time.
     package static func collectDiagnostics(to directory: URL, since: Date) async {
-        try? FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         let seconds = Int(since.timeIntervalSince1970)
         for host in ApusHost.all {
             let journal =
@@ -99,7 +98,9 @@ package enum TestEnvironment {
         }
     }
 
-    private static func save(_ directory: URL, _ name: String, _ text: () async throws -> String) async {
+    /// Writes a text, or the reason why it is unavailable, to a file in a directory, which is created.
+    static func save(_ directory: URL, _ name: String, _ text: () async throws -> String) async {
+        try? FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         let content: String
         do { content = try await text() } catch { content = "could not be collected: \(error)\n" }
         try? Data(content.utf8).write(to: directory.appending(path: name))

@@ -39,6 +39,7 @@ enum ScenarioName: String, CaseIterable {
     case bans = "bans"
     case rollout = "rollout"
     case autoscaling = "autoscaling"
+    case severalHosts = "several-hosts"
 
     /// Whether `APUS_COMPOSE_SCENARIOS` selects this scenario; all run by default.
     var isSelected: Bool {

@@ -8,12 +8,15 @@ from pathlib import Path
 
 MARKER = "exit status of the block:"
 # A block with just one of these commands shows a state that the page tells the reader to wait for. No other block is repeated.
-WAITS = re.compile(r"(sudo )?apus (pools|status|members)[^\n|;&]*\n")
+WAITS = re.compile(r"(ssh \S+ )?(sudo )?apus (pools|status|members|diff)[^\n|;&]*\n")
+# The caller provides the package.
+BUILD = "./Packaging/build-deb.sh\n"
 
 
-def run(shell, commands):
-    """Returns the output, and whether a command failed. `wait` reports the signal that ended a process, which is no failure."""
-    shell.stdin.write("failed=0; trap '[[ $BASH_COMMAND == wait* ]] || failed=1' ERR\n")
+def run(shell: subprocess.Popen[str], commands: str) -> tuple[str, bool]:
+    """Returns the output, and whether a command failed. `wait` reports a signal and `apus diff` a difference; neither is a failure."""
+    assert shell.stdin and shell.stdout
+    shell.stdin.write("failed=0; trap '[[ $BASH_COMMAND == wait* || $BASH_COMMAND == *apus\\ diff ]] || failed=1' ERR\n")
     shell.stdin.write(f"{{\n{commands}}} </dev/null\necho {MARKER}$failed\n")
     shell.stdin.flush()
     output = ""
@@ -25,18 +28,19 @@ def run(shell, commands):
     sys.exit(f"the shell exited during:\n{commands}{output}")
 
 
-def matches(expected, output):
+def matches(expected: str, output: str) -> re.Match[str] | None:
     """Ignores column widths. `...` stands for any text in a line, or on a line by itself for any lines."""
     lines = [" ".join(line.split()) for line in expected.splitlines()]
     pattern = "".join(r"(.*\n)*" if line == "..." else ".*".join(map(re.escape, line.split("..."))) + "\n" for line in lines)
     return re.fullmatch(pattern, "".join(" ".join(line.split()) + "\n" for line in output.splitlines()))
 
 
-def main():
+def main() -> None:
     blocks = re.findall(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", Path(sys.argv[1]).read_text(), re.S | re.M)
-    assert blocks[0][0] == "./Packaging/build-deb.sh\n", "the first block must be the build, which the caller has run"
     shell = subprocess.Popen(["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-    for commands, expected in blocks[1:]:
+    for commands, expected in blocks:
+        if commands == BUILD:
+            continue
         deadline = time.monotonic() + (60 if WAITS.fullmatch(commands) else 0)
         while True:
             output, failed = run(shell, commands)
