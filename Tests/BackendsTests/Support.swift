@@ -22,6 +22,7 @@ extension Sample {
     static func supervisor(
         _ keys: String,
         origin: String? = nil,
+        zone: String? = nil,
         previous: PoolSupervisor? = nil,
         publish: @escaping (PoolSnapshot) -> Void = { _ in }
     ) throws -> PoolSupervisor {
@@ -35,7 +36,7 @@ extension Sample {
                 isClustered: true,
                 previous: previous?.sharedPool
             ),
-            dependencies: PoolSupervisorDependencies(nodeName: "own", zone: nil, isClustered: true),
+            dependencies: PoolSupervisorDependencies(nodeName: "own", zone: zone, isClustered: true),
             eventLoop: EmbeddedEventLoop(),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,

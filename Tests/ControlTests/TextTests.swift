@@ -42,9 +42,9 @@ struct TextTests {
     func pools() {
         #expect(
             ReportFormatter.pools(Fixtures.pools) == [
-                "POOL  BACKEND  ADDRESS             STATE      WEIGHT  IN FLIGHT  IN CLUSTER  REQUESTS  FAILURES",
-                "api   one      10.0.1.10:8000      up          5 (2)          4           9       100         1",
-                "api   two      unix:/run/two.sock  unchecked       1          0           0         0         0",
+                "POOL  BACKEND  ADDRESS             STATE      WEIGHT  NODE IN FLIGHT  CLUSTER IN FLIGHT  NODE REQUESTS  NODE FAILURES",
+                "api   one      10.0.1.10:8000      up          5 (2)               4                  9            100              1",
+                "api   two      unix:/run/two.sock  unchecked       1               0                  0              0              0",
             ]
         )
     }
@@ -55,9 +55,36 @@ struct TextTests {
         pools[0].backends[1].state = .down
         pools[0].backends[1].downStatus = .init(reason: "gRPC: status 14 (\u{1B}[2Jno)", elapsedSeconds: 75)
         let lines = ReportFormatter.pools(pools)
-        #expect(lines[0].hasSuffix("FAILURES  DOWN BECAUSE"))
+        #expect(lines[0].hasSuffix("FAILURES  NOTE"))
         #expect(lines[1].hasSuffix("       1"))
         #expect(lines[2].hasSuffix(#"       0  gRPC: status 14 (\u{1b}[2Jno), for 1m 15s"#))
+    }
+
+    @Test("a note has the reason for no traffic and its details, also from the previous release's report")
+    func notes() {
+        var backend = BackendReport()
+        (backend.state, backend.isStandby, backend.downReason) = (.down, true, "status 503")
+        #expect(ReportFormatter.note(on: backend) == "no new traffic: standby; status 503, for 0s")
+        backend = BackendReport()
+        (backend.idleReason, backend.drainReason) = ("drained", "health check: 404")
+        #expect(ReportFormatter.note(on: backend) == "no new traffic: drained; drains itself (health check: 404)")
+        backend = BackendReport()
+        (backend.state, backend.idleReason, backend.failing) = (.up, "other_zone", "connection refused")
+        #expect(ReportFormatter.note(on: backend) == "no new traffic: other zone; connection refused")
+    }
+
+    @Test("limits stand beside the cluster's counts, and an empty pool has a row")
+    func limits() {
+        var pools = Fixtures.pools + [PoolReport()]
+        (pools[0].maxConnections, pools[0].backends[0].maxConnections) = (16, 10)
+        (pools[0].connectionLimitMode, pools[1].name) = ("exact", "none")
+        let rows = ReportFormatter.pools(pools).map { $0.split(separator: " ").joined(separator: " ") }
+        #expect(rows[1].hasSuffix(" 4 9/10 100 1"))
+        #expect(
+            rows.suffix(4) == [
+                "none - - empty", "", "POOL MAX_CONNECTIONS REASON CLUSTER IN FLIGHT", "api exact - 9/16",
+            ]
+        )
     }
 
     @Test("backend sources are listed, and host names only if they have a problem")

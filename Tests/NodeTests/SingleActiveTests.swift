@@ -36,6 +36,29 @@ struct SingleActiveTests {
         }
     }
 
+    @Test func a_backend_that_is_not_active_says_why() async throws {
+        let backends = try ["a", "b"].map { try Backend.lineEcho($0) }
+        let keys = "\(Self.keys), queue: {timeout: 60s}"
+        try await serve(yaml: streamYAML(list(backends), pool: keys), stopping: backends) { node async throws in
+            func until(_ reasons: [String]) async throws {
+                let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
+                while true {
+                    let parts = try await node.admin("/v1/pools").text.split(separator: #""idle_reason":""#)
+                    if parts.dropFirst().map({ String($0.prefix { $0 != "\"" }) }) == reasons { return }
+                    if .now > deadline { throw WireError.hang("waiting for the reasons \(reasons)") }
+                }
+            }
+            let old = try node.client()
+            #expect(try old.line() == "a")
+            try await until(["standby"])
+            // The switch waits for the open session.
+            _ = try await node.put("/v1/pools/main/backends/a", #"{"drain": true}"#)
+            try await until(["drained", "no_active_backend"])
+            old.close()
+            try await until(["drained"])
+        }
+    }
+
     @Test func a_removed_backend_loses_its_sessions() async throws {
         let backends = try ["a", "b"].map { try Backend.lineEcho($0) }
         let keys = "\(Self.keys), queue: {timeout: 60s}"

@@ -66,7 +66,7 @@ struct TopCommandViewTests {
                 "lb-2                             not ready               -                    -",
                 "lb-3                             dead                    -                    -",
                 "",
-                "POOL, BACKEND                    STATE       WEIGHT  REQ/S FAILED    P99 FLIGHT",
+                "POOL, BACKEND (CLUSTER)          STATE       WEIGHT  REQ/S FAILED    P99 FLIGHT",
                 "api                              1/2 up               1235   1.0%   23ms      7",
                 "  one                            up            3(1)   1000  <0.1%   1.3s      5",
                 "  two                            down             3      0     0%      -      0",
@@ -92,11 +92,12 @@ struct TopCommandViewTests {
             p99Seconds: 60
         )
         var down = backend(name, .down, busy)
+        down.maxConnections = 100_000
         down.downStatus?.reason = String(repeating: "certificate is for another name ", count: 5)
         let lines = TopCommandView(overview([down]), terminalWidth: columns).lines.map(\.text)
         #expect(lines.allSatisfy { $0.count < columns })
         let all = lines.joined(separator: " ").filter { $0 != " " }
-        for word in [name, "certificateisforanothername,for1h2m", "10000k", "100%", "65535", "60s"] {
+        for word in [name, "certificateisforanothername,for1h2m", "10000k", "100%", "65535/100000", "60s"] {
             #expect(all.contains(word), "\(word)")
         }
     }
@@ -106,6 +107,7 @@ struct TopCommandViewTests {
         let lines = TopCommandView(overview([backend("one", .up)])).lines.map(\.text)
         #expect(lines.first == "lb-1: 1235 requests/s, 1.0% failed")
         #expect(!lines.contains { $0.hasPrefix("NODE") })
+        #expect(lines.contains { $0.hasPrefix("POOL, BACKEND (NODE) ") })
     }
 
     @Test("control characters in names are escaped")

@@ -47,6 +47,9 @@ package struct BackendReport: Sendable, Equatable {
     package var isStandby: Bool = false
     /// Whether the node is about to drain the backend, provided that enough others are up.
     package var isDrainPending: Bool = false
+    /// Why the backend gets no new traffic, such as `backup`; in a cluster total, nil if any member may send it some.
+    package var idleReason: String?
+    package var maxConnections: Int?
 
     // MARK: Local node only
 

@@ -34,6 +34,7 @@ extension PoolReport: BinaryPackable {
         packer.packBool(&isUnrouted)
         packer.packBool(&lacksHealthyContainers)
         failureWindow.pack(&packer)
+        packer.packInteger(&maxConnections)
     }
 }
 
@@ -78,6 +79,8 @@ extension BackendReport: BinaryPackable {
         packer.packBool(&isDrainPending)
         packer.packString(&drainReason)
         packer.packOptional(&recentFailures)
+        packer.packString(&idleReason)
+        packer.packInteger(&maxConnections)
     }
 }
 

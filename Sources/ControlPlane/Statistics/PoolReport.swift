@@ -26,6 +26,8 @@ package struct PoolReport: Sendable, Equatable {
     /// Whether the pool is empty although its containers run, which is never a scale to zero.
     package var lacksHealthyContainers: Bool = false
     package var failureWindow: PoolFailureWindow = PoolFailureWindow()
+    /// The limit of the whole pool, apart from those of its backends.
+    package var maxConnections: Int?
 
     // MARK: Local node only
 

@@ -19,6 +19,8 @@ package struct ZoneStatus: Sendable {
 extension PoolSupervisor {
     /// How long a zone is shown as overloaded, since it spills in short bursts.
     private static let overloadDisplayTime: Duration = .seconds(5)
+    /// The fraction of requests from which a zone is shown as being in use.
+    static let minZoneShare: Double = 0.01
 
     func rankZones() {
         let pool: Pool = self.sharedPool.configuration
@@ -48,7 +50,8 @@ extension PoolSupervisor {
             }
             if passes(byHealth) { return .unavailable }
             if passes(byOutcomes) { return .failures }
-            guard map.zones.values.contains(where: { $0.rank > rank && map.share(of: $0) >= 0.01 }) else { return nil }
+            guard map.zones.values.contains(where: { $0.rank > rank && map.share(of: $0) >= Self.minZoneShare })
+            else { return nil }
             if let time = self.weigher?.spilledAt[rank], self.now() - time < Self.overloadDisplayTime {
                 return .overloaded
             }

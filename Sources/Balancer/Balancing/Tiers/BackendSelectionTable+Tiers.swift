@@ -76,6 +76,13 @@ extension BackendSelectionTable {
         }
     }
 
+    /// The backends whose tiers get turns; the others take only spills, overflow and retries.
+    package var backendsWithShare: Set<Int> {
+        let last: Int = tiers.firstIndex { $0.share >= 1 << 32 } ?? tiers.count - 1
+        let chosen: [BackendTier] = tiers[...last].filter { $0.share > 0 }
+        return Set(chosen.flatMap(\.usableBackends.configuredBackendIndices).map { Int($0) })
+    }
+
     /// Uses up the turn of a pick that was undone and then carried out after all.
     package func skipTierTurn() { _ = nextTier() }
 

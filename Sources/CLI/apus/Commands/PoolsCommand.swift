@@ -1,5 +1,6 @@
 import ArgumentParser
 import Control
+import Statistics
 import Terminal
 
 /// `apus pools`: the pools of a running node and their backends.
@@ -9,17 +10,24 @@ struct PoolsCommand: ParsableCommand {
         abstract: "Show a running node's pools and backends."
     )
 
+    @OptionGroup var pool: PoolArgument
+
     @OptionGroup var admin: AdminAddressOption
 
     @Flag(help: "Print the response as JSON.")
     var json = false
 
     func run() throws {
-        if json {
-            Console.write(String(decoding: try admin.withClient { try $0.get("/v1/pools") }, as: UTF8.self))
-        } else {
-            let (pools, failures) = try admin.withClient { try $0.poolsAndSourceErrors() }
-            for line in ReportFormatter.pools(pools, sourceErrors: failures) { Console.print(line) }
+        if json, pool.name == nil {
+            return Console.write(String(decoding: try admin.withClient { try $0.get("/v1/pools") }, as: UTF8.self))
         }
+        let (all, failures) = try admin.withClient { try $0.poolsAndSourceErrors() }
+        var pools: [PoolReport] = try pool.select(from: all)
+        if json { return Console.write(try ReportFormatter.poolsJSON(pools, sourceErrors: failures)) }
+        // Only the order depends on the cluster's problems, so the list does not fail without them.
+        if pools.count > 1, let overview = try? admin.client().clusterSummary() {
+            pools = overview.troubledFirst(pools)
+        }
+        for line in ReportFormatter.pools(pools, sourceErrors: failures) { Console.print(line) }
     }
 }

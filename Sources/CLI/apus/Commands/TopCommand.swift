@@ -1,6 +1,7 @@
 import ArgumentParser
 import Control
 import Glibc
+import Statistics
 import Terminal
 
 /// `apus top`: shows live cluster statistics in the terminal.
@@ -15,6 +16,8 @@ struct TopCommand: ParsableCommand {
     )
 
     private static let refreshInterval = Duration.seconds(1)
+
+    @OptionGroup var pool: PoolArgument
 
     @OptionGroup var admin: AdminAddressOption
 
@@ -32,9 +35,10 @@ struct TopCommand: ParsableCommand {
     }
 
     func run() throws {
-        var source = TopCommandDataSource()
+        var source = TopCommandDataSource(includesTopTraffic: pool.name == nil)
         // The first request must succeed, or there is nothing to show.
         let first = try admin.withClient { try source.fetchOverview($0) }
+        _ = try pool.select(from: first.report.pools)
         if once || !Console.isTerminal {
             try printSnapshots(startingWith: first, from: source)
         } else {
@@ -50,7 +54,9 @@ struct TopCommand: ParsableCommand {
         var (now, source) = (overview, source)
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         while true {
-            for line in TopCommandView(now, topTraffic: source.topTraffic).lines { Console.print(line.text) }
+            for line in TopCommandView(now, pool: pool.name, topTraffic: source.topTraffic).lines {
+                Console.print(line.text)
+            }
             guard !once, end.map({ .now < $0 }) ?? true else { return }
             _ = Self.sleepUnlessInterrupted(until: .now + Self.refreshInterval)
             Console.print("")
@@ -67,7 +73,7 @@ struct TopCommand: ParsableCommand {
         while end.map({ .now < $0 }) ?? true {
             let trouble = failure.map { [ScreenLine(text: "\($0)", style: .alarm)] } ?? []
             TerminalScreen.draw {
-                trouble + TopCommandView(now, topTraffic: source.topTraffic, terminalWidth: $0).lines
+                trouble + TopCommandView(now, pool: pool.name, topTraffic: source.topTraffic, terminalWidth: $0).lines
             }
             guard
                 Self.sleepUnlessInterrupted(until: min(.now + Self.refreshInterval, end ?? .now + Self.refreshInterval))

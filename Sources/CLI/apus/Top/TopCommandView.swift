@@ -9,16 +9,23 @@ struct TopCommandView {
     static let minTerminalWidth = 80
 
     private let overview: ClusterOverview
+    private let pools: [PoolReport]
     private let topTraffic: TopTrafficReport?
     private let terminalWidth: Int
+    /// Widths of the numbers' columns: weight, rate, failures, duration, in flight.
+    private let numberColumnWidths: [Int]
 
+    /// Creates a view of the named pool, or else of all pools.
     init(
         _ overview: ClusterOverview,
+        pool: String? = nil,
         topTraffic: TopTrafficReport? = nil,
         terminalWidth: Int = TopCommandView.minTerminalWidth
     ) {
         (self.overview, self.topTraffic) = (overview, topTraffic)
         self.terminalWidth = max(terminalWidth, Self.minTerminalWidth)
+        self.pools = overview.troubledFirst(overview.report.pools.filter { pool == nil || $0.name == pool })
+        self.numberColumnWidths = [8, 6, 6, 6, Self.inFlightWidth(of: self.pools)]
     }
 
     var lines: [ScreenLine] {
@@ -75,18 +82,18 @@ struct TopCommandView {
 
     private var poolLines: [ScreenLine] {
         let head = tableRow(
-            name: "POOL, BACKEND",
+            name: "POOL, BACKEND (\(overview.cluster == nil ? "NODE" : "CLUSTER"))",
             state: "STATE",
             numberCells: ["WEIGHT", "REQ/S", "FAILED", "P99", "FLIGHT"],
             style: .heading
         )
         return head
-            + overview.report.pools.flatMap { pool in
+            + pools.flatMap { pool in
                 let up = pool.backends.count { $0.state == .up }
                 let row = tableRow(
                     name: pool.name,
                     state: "\(up)/\(pool.backends.count) up",
-                    numberCells: [""] + Self.trafficCells(pool.traffic),
+                    numberCells: [""] + Self.trafficCells(pool.traffic, limit: pool.maxConnections),
                     style: up == 0 && !pool.backends.isEmpty ? .alarm : .heading
                 )
                 let waiting =
@@ -103,24 +110,36 @@ struct TopCommandView {
         let row = tableRow(
             name: "  " + backend.name,
             state: backend.state.rawValue,
-            numberCells: [weight] + Self.trafficCells(backend.traffic),
+            numberCells: [weight] + Self.trafficCells(backend.traffic, limit: backend.maxConnections),
             style: backend.state.style
         )
-        guard let cause = ReportFormatter.downReason(of: backend) ?? backend.drainReason else { return row }
+        guard let note = ReportFormatter.note(on: backend) else { return row }
         return row
-            + wrapped("    \(cause)").map {
+            + wrapped("    \(note)").map {
                 ScreenLine(text: $0, style: backend.downStatus == nil ? backend.state.style : .alarm)
             }
     }
 
     // MARK: Lines
 
-    /// Widths of the numbers' columns: weight, rate, failures, duration, in flight.
-    private static let numberColumnWidths = [8, 6, 6, 6, 6]
     private static let stateWidth = 9
     /// The width of the name column, leaving the last terminal column free (see ``TerminalScreen``).
     private var nameWidth: Int {
-        terminalWidth - 1 - Self.stateWidth - 2 - Self.numberColumnWidths.reduce(0) { $0 + $1 + 1 }
+        terminalWidth - 1 - Self.stateWidth - 2 - numberColumnWidths.reduce(0) { $0 + $1 + 1 }
+    }
+
+    /// Leaves room for each count to reach its limit, so that the columns do not move with the load.
+    private static func inFlightWidth(of pools: [PoolReport]) -> Int {
+        var width: Int = 6
+        func fit(_ traffic: TrafficStats, limit: Int?) {
+            let count: Int = max(Int(traffic.inFlight), limit ?? 0)
+            width = max(width, ReportFormatter.inFlightLabel(count, limit: limit).count)
+        }
+        for pool in pools {
+            fit(pool.traffic, limit: pool.maxConnections)
+            for backend in pool.backends { fit(backend.traffic, limit: backend.maxConnections) }
+        }
+        return width
     }
 
     /// Formats a table row.
@@ -131,7 +150,7 @@ struct TopCommandView {
         let isLong = name.count > nameWidth
         var text =
             Self.rightPadded(isLong ? "" : name, to: nameWidth) + "  " + Self.rightPadded(state, to: Self.stateWidth)
-        for (number, width) in zip(numberCells, Self.numberColumnWidths) {
+        for (number, width) in zip(numberCells, numberColumnWidths) {
             text += " " + Self.leftPadded(number, to: width)
         }
         while text.last == " " { text.removeLast() }
@@ -166,10 +185,10 @@ struct TopCommandView {
 
     // MARK: Numbers
 
-    private static func trafficCells(_ traffic: TrafficStats) -> [String] {
+    private static func trafficCells(_ traffic: TrafficStats, limit: Int?) -> [String] {
         [
             formatRate(traffic.requestsPerSecond), formatFailureRate(of: traffic), formatDuration(traffic.p99Seconds),
-            "\(traffic.inFlight)",
+            ReportFormatter.inFlightLabel(Int(traffic.inFlight), limit: limit),
         ]
     }
 

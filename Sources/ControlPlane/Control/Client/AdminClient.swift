@@ -61,9 +61,14 @@ package struct AdminClient: Sendable {
         try decode(ClusterOverview.self, from: get("/v1/cluster"))
     }
 
+    /// Fetches `/v1/cluster` without the pools' backends.
+    package func clusterSummary() throws(AdminClientError) -> ClusterOverview {
+        try read(ClusterOverview.self, at: "/v1/cluster?pool=")
+    }
+
     /// Fetches what needs attention in the cluster.
     package func problems() throws(AdminClientError) -> [ClusterProblem] {
-        try read(ClusterOverview.self, at: "/v1/cluster?pool=").problems ?? []
+        try clusterSummary().problems ?? []
     }
 
     /// Fetches the current state of a backend on each member.

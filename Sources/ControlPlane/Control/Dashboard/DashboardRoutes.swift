@@ -61,6 +61,7 @@ enum DashboardRoutes {
             throw Rejection(.notFound, "no member is named \"\(parameters.member?.prefix(64) ?? "")\"")
         }
         overview.problems = overview.findProblems()
+        overview.troubledPools = overview.findTroubledPools()
         overview.commandRejectionReason = request.commandRejectionReason
         if request.mayRevealClientData, handlers.requestInspector != nil { overview.mayRevealClientData = true }
         return try .json(overview)

@@ -50,6 +50,8 @@ package struct ClusterOverview: Sendable, JSONFieldCodable, TrafficStatsDocument
     package var report = NodeReport()
     /// What needs attention, or nil until it has been determined.
     package internal(set) var problems: [ClusterProblem]?
+    /// The names of the pools that have a problem, worst first, or nil until they have been determined.
+    var troubledPools: [String]?
     /// The state of configuration rollouts, or nil before the first rollout.
     package var rollouts: RolloutsDocument?
     /// Why the admin API client may not send commands, such as draining a backend; nil if it may.
@@ -73,6 +75,7 @@ package struct ClusterOverview: Sendable, JSONFieldCodable, TrafficStatsDocument
         try json.optionalField("rollouts", &rollouts)
         try json.optionalField("shows_clients", &mayRevealClientData)
         try json.optionalField("problems", &problems)
+        try json.optionalField("troubled_pools", &troubledPools)
         try json.field("traffic", &report.traffic)
         try json.optionalField("cache", &report.cache)
         try json.field("pools", &report.pools)

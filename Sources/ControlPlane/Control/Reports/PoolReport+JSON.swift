@@ -11,6 +11,7 @@ extension PoolReport: JSONFieldCodable {
         try json.optionalField("origin", &configurationSource)
         try json.optionalField("active", &active)
         try json.optionalField("cache_requests", &cacheRequests)
+        try json.optionalField("max_connections", &maxConnections)
         if json.includesTrafficStats {
             try json.field("waiting", &queuedRequestCount)
             try json.field("traffic", &traffic)
@@ -67,6 +68,8 @@ extension BackendReport: JSONFieldCodable {
         try json.optionalField("failing", &failing)
         try json.optionalField("recent_failures", &recentFailures)
         try json.optionalField("drain_reason", &drainReason)
+        try json.optionalField("idle_reason", &idleReason)
+        try json.optionalField("max_connections", &maxConnections)
         var standby: Bool? = isStandby ? true : nil
         try json.optionalField("standby", &standby)
         isStandby = standby == true

@@ -1,5 +1,5 @@
 import Base
-package import Statistics
+import Statistics
 
 /// Formats reports as text and tables for the terminal.
 package enum ReportFormatter {
@@ -48,100 +48,6 @@ package enum ReportFormatter {
         return "yes, \(check.detail)"
     }
 
-    /// The lines of `apus pools`, followed by the errors of configuration sources other than the main file.
-    package static func pools(_ pools: [PoolReport], sourceErrors: [ConfigurationSourceDiagnostic] = [])
-        -> [String]
-    {
-        let isAnyDown = pools.contains { $0.backends.contains { $0.downStatus != nil } }
-        let isAnyDegraded: Bool = pools.contains { $0.backends.contains { degradation(of: $0) != nil } }
-        var table = TextTable(
-            [
-                ("POOL", .left), ("BACKEND", .left), ("ADDRESS", .left), ("STATE", .left), ("WEIGHT", .right),
-                ("IN FLIGHT", .right), ("IN CLUSTER", .right), ("REQUESTS", .right), ("FAILURES", .right),
-            ] + (isAnyDown ? [("DOWN BECAUSE", .left)] : []) + (isAnyDegraded ? [("DEGRADED", .left)] : [])
-        )
-        for pool in pools {
-            for backend in pool.backends {
-                let notes: [String] =
-                    (isAnyDown ? [downReason(of: backend) ?? ""] : []) + [degradation(of: backend) ?? ""]
-                table.add(
-                    [
-                        pool.name, backend.name, addressLabel(of: backend, pool), backend.state.rawValue,
-                        weightLabel(of: backend),
-                        "\(backend.inFlight.local)", "\(backend.inFlight.cluster)", "\(backend.counts.requests)",
-                        "\(backend.counts.failures)",
-                    ] + notes
-                )
-            }
-        }
-        return table.lines + selfDrainLines(pools) + activeLines(pools) + zoneLines(pools)
-            + maxConnectionsModeLines(pools)
-            + backendSourceLines(pools)
-            + sourceErrorLines(sourceErrors)
-    }
-
-    private static func selfDrainLines(_ pools: [PoolReport]) -> [String] {
-        let rows: [[String]] = pools.flatMap { pool in
-            pool.backends.compactMap { backend in backend.drainReason.map { [pool.name, backend.name, $0] } }
-        }
-        var table: TextTable = TextTable([("POOL", .left), ("BACKEND", .left), ("DRAINS ITSELF BECAUSE", .left)])
-        for row in rows { table.add(row) }
-        return rows.isEmpty ? [] : [""] + table.lines
-    }
-
-    private static func activeLines(_ pools: [PoolReport]) -> [String] {
-        var table: TextTable = TextTable([("POOL", .left), ("ACTIVE BACKEND", .left)])
-        for pool in pools { if let active = pool.active { table.add([pool.name, active.summary]) } }
-        return pools.contains { $0.active != nil } ? [""] + table.lines : []
-    }
-
-    private static func zoneLines(_ pools: [PoolReport]) -> [String] {
-        var table: TextTable = TextTable([
-            ("POOL", .left), ("ZONE", .left), ("ROUND TRIP", .right), ("SHARE", .right), ("SPILLS BECAUSE", .left),
-        ])
-        for pool in pools {
-            for zone in pool.zones ?? [] {
-                let distance: String = zone.roundTripSeconds.map { "\(($0 * 10_000).rounded() / 10) ms" } ?? "-"
-                let share: String = "\(UInt32(clamping: (zone.share * 100).rounded()))%"
-                table.add([pool.name, zone.name.isEmpty ? "-" : zone.name, distance, share, zone.spillReason ?? "-"])
-            }
-        }
-        return pools.contains { $0.zones != nil } ? [""] + table.lines : []
-    }
-
-    /// Formats a table of whether each pool's cluster-wide `max_connections` is enforced exactly or approximately, and why.
-    private static func maxConnectionsModeLines(_ pools: [PoolReport]) -> [String] {
-        let rows: [[String]] = pools.compactMap { pool in
-            pool.connectionLimitMode.map { [pool.name, $0, pool.approximateLimitReason ?? "-"] }
-        }
-        var table = TextTable([("POOL", .left), ("MAX_CONNECTIONS", .left), ("REASON", .left)])
-        for row in rows { table.add(row) }
-        return rows.isEmpty ? [] : [""] + table.lines
-    }
-
-    /// Describes the reduced weight and the failures of a backend that is up; nil if it has neither.
-    private static func degradation(of backend: BackendReport) -> String? {
-        let weight: String? = backend.weightReason.map { "effective weight \(backend.effectiveWeight) (\($0))" }
-        let parts: [String] = [weight, backend.recentFailures?.summary ?? backend.failing].compactMap(\.self)
-        return backend.state != .up || parts.isEmpty ? nil : parts.joined(separator: "; ")
-    }
-
-    /// Why a backend is down, and for how long; nil when it is not.
-    package static func downReason(of backend: BackendReport) -> String? {
-        backend.downStatus.map {
-            "\(backend.isStandby ? "standby: " : "")\($0.reason), for \(formatDuration(seconds: $0.elapsedSeconds))"
-        }
-    }
-
-    /// Formats a backend's address, with a note if connections to it use TLS.
-    private static func addressLabel(of backend: BackendReport, _ pool: PoolReport) -> String {
-        switch pool.tlsVerification {
-        case nil: backend.address
-        case "verified": "\(backend.address) (TLS)"
-        case let kind?: "\(backend.address) (TLS, \(kind))"
-        }
-    }
-
     /// Formats the output of `apus members`.
     package static func members(_ members: [MemberReport]) -> [String] {
         var table = TextTable([
@@ -172,12 +78,6 @@ package enum ReportFormatter {
     package static func readinessLabel(of member: MemberReport) -> String {
         guard member.state == .alive || member.state == .suspect else { return "no" }
         return member.draining ? "draining" : member.ready ? "yes" : "no"
-    }
-
-    /// The effective weight, followed by the configured weight in parentheses if they differ.
-    package static func weightLabel(of backend: BackendReport) -> String {
-        backend.weight == backend.configuredWeight
-            ? "\(backend.weight)" : "\(backend.weight) (\(backend.configuredWeight))"
     }
 
     /// The time since a member's last report, in tenths of a second if below 10 s.

@@ -29,8 +29,19 @@ extension BackendReport {
         self.zone = configured.zone
         self.backupLevel = configured.backupLevel > 0 ? configured.backupLevel : nil
         self.configuredWeight = configured.weight
+        self.maxConnections = configured.maxConnections
         let inFlight = shared.load.inFlight
         self.inFlight = InFlightCounts(local: inFlight, cluster: inFlight)
+    }
+}
+
+extension PoolReport {
+    /// Records that no route uses the pool, which explains the backends that have no other reason to be idle.
+    mutating func markUnrouted() {
+        self.isUnrouted = true
+        for index in self.backends.indices where self.backends[index].idleReason == nil {
+            self.backends[index].idleReason = BackendIdleReason.noRoute.rawValue
+        }
     }
 }
 

@@ -29,6 +29,7 @@ extension ProxyServer {
         /// The fraction of its weight that each backend gets during slow start.
         let slowStartFactors: [Double]
         let evidence: [FailureEvidence?]
+        let idleReasons: [BackendIdleReason?]
         let removedBackends: [RemovedBackend]
         let zones: [ZoneStatus]
         let active: ActiveBackendReport?
@@ -47,6 +48,7 @@ extension ProxyServer {
             self.removedBackendHealthCheckCounts = supervisor.removedBackendCheckCounts
             self.remoteInFlightByBackend = self.backends.indices.map(supervisor.remoteInFlightCount)
             self.evidence = self.backends.indices.map(supervisor.failureEvidence)
+            self.idleReasons = withBackends ? supervisor.idleReasons : []
             self.zones = supervisor.zoneStatuses
             self.active =
                 supervisor.activeStatus.map { ActiveBackendReport($0) }
@@ -86,7 +88,7 @@ extension ProxyServer {
                 includesAllBackends: includesAllBackends
             )
             for index in pools.indices {
-                pools[index].isUnrouted = unrouted.contains(pools[index].name)
+                if unrouted.contains(pools[index].name) { pools[index].markUnrouted() }
                 report.traffic += pools[index].traffic
             }
             onPoolBatch(pools)
@@ -270,6 +272,7 @@ extension ProxyServer {
             pool.connectionLimitMode = supervisorState.limitFallbackReason == nil ? "exact" : "approximate"
             pool.approximateLimitReason = supervisorState.limitFallbackReason
         }
+        pool.maxConnections = supervisorState.pool.maxConnections
         pool.active = supervisorState.active
         pool.hasHealthCheck = sharedPool.configuration.healthCheck != nil
         if !supervisorState.zones.isEmpty {
@@ -335,6 +338,7 @@ extension ProxyServer {
                 Int(clamping: $0 / 1_000)
             }
             backend.isStandby = hasStandbys && known.failsRoleCheck
+            backend.idleReason = (backend.isStandby ? .standby : supervisorState.idleReasons[index])?.rawValue
             backend.downStatus = known.downCauses.primaryCause.map { cause in
                 .init(reason: cause.message, elapsedSeconds: max(.zero, PoolSupervisor.now - cause.since) / .seconds(1))
             }
@@ -349,6 +353,7 @@ extension ProxyServer {
                 leaving in
                 var backend = BackendReport(leaving.configuration, leaving.sharedState)
                 backend.traffic.inFlight = UInt32(clamping: backend.inFlight.local)
+                backend.idleReason = BackendIdleReason.removed.rawValue
                 return backend
             }
     }
