@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks the dashboard in Chromium with three nodes under load: a node is killed, a backend is drained from the dashboard, and a pool
-# fails. Also runs every Grafana and alert query against a Prometheus that scrapes the nodes. Prints one line per check.
+# fails. A fourth node has 200 pools. Also runs every Grafana and alert query against a Prometheus that scrapes the nodes. Prints one
+# line per check.
 #
 #   APUS               the program to check; default: built from this repository
 #   APUS_PAGE_RESULTS  where screenshots go; default: .build-page
@@ -79,8 +80,10 @@ start_backends() {
     BACKENDS=''
     for name in one two three; do
         start_backend "$name"
-        BACKENDS+="{name: $name, address: \"127.0.0.1:$PORT\"}, "
+        BACKENDS+="{name: $name, address: \"127.0.0.1:$PORT\", max_connections: 500}, "
     done
+    start_backend spare
+    BACKENDS+="{name: spare, address: \"127.0.0.1:$PORT\", backup: true}"
     start_backend api
     API=$PORT API_PID=$STARTED
     # A backend list file provides data for the list metrics and their alert.
@@ -107,6 +110,31 @@ start_cluster() {
         curl --silent --output /dev/null --insecure "https://$2/"
         curl --silent --output /dev/null "http://$3/"
     done' - "${ADDRESS_OF[b]}" "$(listener_address b secure)" "$(listener_address b stream)"
+}
+
+# Starts a node with 200 pools, in which p150 has no backend that is up and p120 has one that is down; sets MANY to its dashboard.
+start_many_pools() {
+    local number pools='' routes='' up down
+    start_backend many-backend
+    up="{name: app, address: \"127.0.0.1:$PORT\", max_connections: 8}"
+    down="{name: broken, address: \"127.0.0.1:$(free_port)\"}"
+    MANY=127.0.0.1:$(free_port)
+    for ((number = 1; number <= 200; number++)); do
+        routes+="{match: {path: /$number}, pool: p$number}, "
+        case $number in
+            120) pools+="p$number: {health_check: {type: tcp}, backends: [$up, $down]}, " ;;
+            150) pools+="p$number: {health_check: {type: tcp}, backends: [$down]}, " ;;
+            *) pools+="p$number: {backends: [$up]}, " ;;
+        esac
+    done
+    cat >"$WORK/many.yaml" <<YAML
+node: {name: many, threads: 1}
+listeners: {web: {address: "127.0.0.1:0", routes: [$routes]}}
+pools: {$pools}
+admin: {address: ["$MANY", "unix:$WORK/many.sock"]}
+drain: {notice: 0s, deadline: 1s}
+YAML
+    start_node many "$WORK/many.yaml"
 }
 
 start_prometheus() {
@@ -141,7 +169,7 @@ answer_event() {
 watch_page() {
     local line status=0
     mkdir -p "$RESULTS"
-    coproc CHECK { python3 "$SUPPORT/page_check.py" "$DRIVER" "127.0.0.1:${ADMIN[a]}" "$RESULTS" "$WORK" "${RECORDED[@]}" 2>"$WORK/check.log"; }
+    coproc CHECK { python3 "$SUPPORT/page_check.py" "$DRIVER" "127.0.0.1:${ADMIN[a]}" "$RESULTS" "$WORK" "$MANY" "${RECORDED[@]}" 2>"$WORK/check.log"; }
     local pid=$CHECK_PID
     while read -r line <&"${CHECK[0]}"; do
         case $line in
@@ -220,6 +248,7 @@ check_cost() {
 source "$SUPPORT/tls.sh"
 start_backends
 start_cluster
+start_many_pools
 start_prometheus
 start_driver
 expect "every Prometheus query returns data" \

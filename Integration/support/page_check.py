@@ -1,8 +1,8 @@
 """Looks at the page of a cluster while things happen there. One line a check.
 
-usage: page_check.py PORT_OF_CHROMEDRIVER ADMIN_ADDRESS FOLDER_FOR_PICTURES WORK_FOLDER HOSTILE_ADDRESS LARGE_ADDRESS SAME_ADDRESS
+usage: page_check.py PORT_OF_CHROMEDRIVER ADMIN_ADDRESS FOLDER_FOR_PICTURES WORK_FOLDER MANY_ADDRESS HOSTILE_ADDRESS LARGE_ADDRESS SAME_ADDRESS
 
-The last three are those of recorded_page.py.
+MANY_ADDRESS is a node with 200 pools. The last three are those of recorded_page.py.
 
 Asks for each event by a line on standard output that begins with "do:", and reads the answer from standard input.
 """
@@ -95,6 +95,21 @@ def check_whole(check):
     check.look("whole")
 
 
+def check_reasons(check: Check) -> None:
+    browser = check.browser
+    value, _ = browser.until(f"{ROW} return row.querySelector('.reason').innerText", "spare")
+    check.expect(f"a backup says why it is idle ({value})", value == "no new traffic: backup")
+    flight = f"{ROW} return row.querySelector('.flight').textContent"
+    check.expect("a backend shows its limit beside its count", re.fullmatch(r"\d+/500", browser.run(flight, "one")) is not None)
+    choose = 'const menu = document.getElementById("scope"); menu.value = arguments[0]; menu.dispatchEvent(new Event("change"))'
+    is_heading = 'return document.getElementById("pools-title").innerText === arguments[0]'
+    browser.run(choose, "b")
+    check.expect("the heading names a chosen node", browser.until(is_heading, "Pools node b")[0] is not None)
+    check.expect("whose count is not compared with the cluster's limit", browser.run(flight, "one").isdigit())
+    browser.run(choose, "")
+    check.expect("and otherwise the cluster", browser.until(is_heading, "Pools cluster totals")[0] is not None)
+
+
 def check_drain(check):
     browser = check.browser
     backend = browser.run('return document.querySelector("tr.backend .link").textContent')
@@ -183,6 +198,32 @@ def check_restart(check):
     check.expect(f"and goes on when it is back ({seconds:.1f} s)", value)
 
 
+def check_many_pools(check: Check, address: str) -> None:
+    browser = check.browser
+    names = '[...document.querySelectorAll("button.fold, tr.backend .link")].map((name) => name.textContent).join(" ")'
+
+    def finds(name: str, text: str, rows: str) -> None:
+        browser.run('const field = document.getElementById("filter"); field.value = arguments[0]; field.dispatchEvent(new Event("input"))', text)
+        check.expect(name, browser.until(f"return new RegExp(`^${{arguments[0]}}$`).test({names})", rows)[0] is not None)
+
+    browser.messages()
+    browser.open(f"http://{address}/")
+    browser.until(HEARD)
+    folded = "p150 broken p120 app broken p1 p2 .* p200"
+    finds("of 200 pools, the troubled ones come first and are unfolded", "", folded)
+    check.look("many")
+    finds("a pool's name shows only that pool", "p15", "p15 app")
+    browser.picture(f"{check.pictures}/one-pool-wide-light.png")
+    finds("a state hides the pools without such a backend", "down", "p150 broken p120 broken")
+    finds("an unknown name shows no pool", "p201", "")
+    check.expect("and says so", browser.run('return !document.getElementById("unmatched").hidden'))
+    finds("after a search, the pools are folded as before", "", folded)
+    browser.run('location.hash = "#show/p7/app"')
+    value, _ = browser.until('return document.querySelector("dialog[open]")?.innerText.includes("max_connections 8")')
+    check.expect("a link leads to a backend of a folded pool", value)
+    check.is_quiet("with 200 pools")
+
+
 def check_hostile_texts(check, address):
     browser = check.browser
     browser.open(f"http://{address}/")
@@ -247,14 +288,15 @@ def check_numbers(check, address):
     check.expect(f"apus top shows the same numbers of {len(shown)} pools and backends {missing or ''}", len(shown) > 5 and not missing)
 
 
-def main(port, address, pictures, work, hostile, large, same):
+def main(port, address, pictures, work, many, hostile, large, same):
     browser = Browser(port, f"{work}/browser")
     try:
         check = Check(browser, pictures)
         browser.size(*SIZES["wide"])
         browser.open(f"http://{address}/")
-        for part in (check_whole, check_drain, check_background, check_trouble, check_lost_node, check_restart):
+        for part in (check_whole, check_reasons, check_drain, check_background, check_trouble, check_lost_node, check_restart):
             part(check)
+        check_many_pools(check, many)
         check_hostile_texts(check, hostile)
         check_large(check, large)
         check_numbers(check, same)

@@ -112,11 +112,11 @@ export class BackendDialog {
     if (!this.pool) return;
     const { pool, backend } = this.source.find(this.pool, this.backend);
     if (!this.backend) return this.updatePool(pool);
-    if (!backend) return setText(this.facts, "This backend has left the pool.");
+    if (!backend) return setText(this.facts, pool.name && !pool.backends ? "Loading" : "This backend has left the pool.");
     const weight = backend.weight === backend.configured_weight ? `weight ${backend.weight}` : `weight ${backend.weight}, configured ${backend.configured_weight}`;
     const effective = backend.effective_weight < backend.weight && `effective weight ${backend.effective_weight}`;
     setText(this.facts, [condition(backend), backend.address, backend.zone && `zone ${backend.zone}`, weight, effective,
-      `${backend.in_flight_here} in flight from this node`].filter(Boolean).join(" · "));
+      backend.max_connections && `max_connections ${backend.max_connections}`, `${backend.in_flight_here} in flight from this node`].filter(Boolean).join(" · "));
     setText(this.reason, reasons(backend));
     this.reason.classList.toggle("bad", backend.state === "down" && !backend.standby);
     for (const tile of this.tiles) tile.update(backend.traffic);

@@ -10,7 +10,7 @@ import { changes, rolloutTable } from "./rollout.js";
 import { certificateTable, listenerTable, nodeTable, showMessages } from "./side.js";
 
 const byId = (id) => document.getElementById(id);
-/** With this many backends at most, the backends of all pools are shown at first. */
+/** With this many backends at most, the backends of all pools are shown at first; otherwise those of troubled pools. */
 const OPEN_MAX = 40;
 const NOTICES_MAX = 6;
 
@@ -41,20 +41,23 @@ const dialog = new BackendDialog({
 });
 
 const actions = {
-  isOpen: (pool) => open?.has(pool) ?? false,
+  isOpen: (pool) => actions.isSearching || open.has(pool),
   toggle: (pool) => {
     if (!open.delete(pool)) open.add(pool);
     listen();
   },
-  openAll: (pools) => {
-    if (pools.every((pool) => open.has(pool))) return;
-    open = new Set(pools);
+  search: (isSearching) => {
+    if (isSearching === actions.isSearching) return;
+    actions.isSearching = isSearching;
     listen();
   },
+  // A limit holds for the whole cluster, so it would mislead beside one node's count.
+  limit: ({ max_connections: limit }) => overview.member && overview.members.length > 1 ? undefined : limit,
   show: (pool, backend) => dialog.open(pool, backend),
   drain: (pool, backend, isDrain) => dialog.open(pool, backend, isDrain),
   countedNodes: () => overview.member ?? overview.members
     .filter(({ name, state }) => (state === "alive" || state === "suspect") && !overview.silent.includes(name)).map(({ name }) => name).join(),
+  isSearching: false,
   areAllowed: true,
 };
 
@@ -96,7 +99,8 @@ function showScope() {
 /** Opens the dialog for what the page's address names, as links in notices do. */
 function showNamed() {
   const names = named(location.hash);
-  if (!names || !overview) return;
+  if (!names || !open) return;
+  if (!actions.isOpen(names[0])) actions.toggle(names[0]);
   dialog.open(...names);
   // So that the same link works again.
   window.history.replaceState(null, "", location.pathname + location.search);
@@ -109,7 +113,7 @@ function show(now) {
   overview = now;
   if (open === null) {
     const backends = now.pools.reduce((sum, pool) => sum + sizes(pool).all, 0);
-    open = new Set(backends <= OPEN_MAX ? now.pools.map(({ name }) => name) : []);
+    open = new Set(backends <= OPEN_MAX ? now.pools.map(({ name }) => name) : now.troubled_pools?.slice(0, NOTICES_MAX));
     if (open.size) listen();
   }
   actions.areAllowed = now.commands_refused === undefined;
@@ -117,7 +121,8 @@ function show(now) {
   showScope();
   showSummary();
   for (const tile of tiles) tile.update(now.traffic);
-  pools.update(now.pools);
+  setText(byId("pools-scope"), now.cluster && !now.member ? "cluster totals" : `node ${now.member ?? now.node}`);
+  pools.update(now);
   nodes.update(now);
   rollout.update(now);
   History.marks = changes(now);
@@ -144,8 +149,8 @@ function listen() {
   events?.close();
   if (document.hidden) return;
   const query = params();
-  // An empty name asks for no pool at all.
-  for (const pool of open?.size ? open : [""]) query.append("pool", pool);
+  // A search needs the backends of all pools, and an empty name asks for none.
+  if (!actions.isSearching) for (const pool of open?.size ? open : [""]) query.append("pool", pool);
   events = new EventSource(`v1/cluster/events?${query}`);
   events.onmessage = ({ data }) => {
     heardAt = Date.now();

@@ -1,15 +1,18 @@
 // The table of pools and their backends.
 
 import { chart } from "./charts.js";
+import { sizes } from "./notices.js";
 import { count, duration, failureShare, keep, make, number, setText, span, state } from "./parts.js";
 
 /** The most rows that a pool shows: with more of them a browser becomes slow, and people search by name. */
 const ROWS_MAX = 100;
+/** The search field appears if there are more pools or backends than this. */
+const UNSEARCHED_MAX = 12;
 const HIT_RATE_WINDOW_MS = 60_000;
 
 const COLUMNS = [
   ["Name", "name"], ["State", "condition"], ["Weight", "number weight"], ["Requests/s", "number rate"], ["Failures", "number failures"],
-  ["p50", "number median"], ["p99", "number slowest"], ["In flight", "number flight"], ["Local", "number here"], ["", "course"], ["", "act"],
+  ["p50", "number median"], ["p99", "number slowest"], ["In flight", "number flight"], ["This node", "number here"], ["", "course"], ["", "act"],
 ];
 const COURSE = COLUMNS.findIndex(([, classes]) => classes === "course");
 
@@ -25,9 +28,11 @@ export function condition(backend) {
   return backend.state === "up" && isFailing ? "degraded" : backend.state;
 }
 
-/** Why a backend is not up, and which nodes disagree. */
+const idleReason = (backend) => backend.idle_reason?.replaceAll("_", " ") ?? "";
+
+/** Why a backend gets no traffic or less than its weight, and which nodes disagree. */
 export function reasons(backend) {
-  const texts = [];
+  const texts = backend.idle_reason ? [`no new traffic: ${idleReason(backend)}`] : [];
   if (backend.state === "down") {
     texts.push(`${backend.reason ?? "down"}, for ${span(backend.down_seconds)}`);
   }
@@ -78,14 +83,14 @@ function cells(tag, classes) {
   return classes.map((name) => make([tag, ...name.split(" ")].join(".")));
 }
 
-/** `own`: the part of the requests in flight that the node itself has; undefined while it is unknown. */
-function showTraffic([requests, failures, median, slowest, flight, here], traffic, own) {
+/** `own` is this node's part of the requests in flight, and `limit` is `max_connections`; both may be undefined. */
+function showTraffic([requests, failures, median, slowest, flight, here], traffic, own, limit) {
   setText(requests, number(traffic.requests_per_second));
   setText(failures, failureShare(traffic));
   failures.classList.toggle("bad", traffic.failures_per_second > 0.01 * traffic.requests_per_second);
   setText(median, duration(traffic.p50_seconds));
   setText(slowest, duration(traffic.p99_seconds));
-  setText(flight, String(traffic.in_flight));
+  setText(flight, limit ? `${traffic.in_flight}/${limit}` : String(traffic.in_flight));
   setText(here, own === undefined ? "" : String(own));
 }
 
@@ -117,7 +122,7 @@ function backendRow(pool, actions) {
     row.dataset.state = backend.standby ? "standby" : backend.state;
     sign.update(condition(backend));
     setText(weighed, weight(backend));
-    showTraffic(numbers, backend.traffic, backend.in_flight_here);
+    showTraffic(numbers, backend.traffic, backend.in_flight_here, actions.limit(backend));
     const verb = backend.drain_decision ? "Undrain" : "Drain";
     setText(action, verb);
     action.setAttribute("aria-label", `${verb} ${backend.name} of ${pool}`);
@@ -153,8 +158,8 @@ function poolRows(actions) {
     setText(cache, hitRate(pool.cache_requests, actions.countedNodes()));
     cache.hidden = !pool.cache_requests;
     button.setAttribute("aria-expanded", String(actions.isOpen(pool.name)));
-    const all = Object.values(pool.states).reduce((sum, some) => sum + some, 0);
-    const working = pool.states.up ?? 0;
+    button.disabled = actions.isSearching;
+    const { all, up: working } = sizes(pool);
     const standby = pool.standbys ?? 0;
     const counts = { ...pool.states, standby, down: (pool.states.down ?? 0) - standby };
     const others = ["down", "standby", "draining", "unchecked"].filter((state) => counts[state]).map((state) => `, ${counts[state]} ${state}`);
@@ -162,8 +167,8 @@ function poolRows(actions) {
     setText(down, others.join(""));
     states.dataset.state = working === 0 && all > 0 ? "down" : working + standby < all ? "partly" : "up";
     charts.ariaLabel = `Charts of ${pool.name}`;
-    showTraffic(numbers, pool.traffic, pool.backends?.reduce((sum, backend) => sum + backend.in_flight_here, 0));
-    const found = (pool.backends ?? []).filter(actions.isWanted);
+    showTraffic(numbers, pool.traffic, pool.backends?.reduce((sum, backend) => sum + backend.in_flight_here, 0), actions.limit(pool));
+    const found = pool.found ?? pool.backends ?? [];
     const rows = found.length > ROWS_MAX ? found.toSorted(byTrouble).slice(0, ROWS_MAX) : found;
     keep(body, [null, ...rows, undefined], (item) => item === null ? "head" : item === undefined ? "rest" : `b ${item.name}`, (item) =>
       item === null ? head : item === undefined ? rest : backendRow(pool.name, actions));
@@ -186,24 +191,46 @@ function byTrouble(one, other) {
   return rank(one) - rank(other);
 }
 
+/** Lists the pools that have a problem first, in the node's order, and keeps the order of the others. */
+function troubledFirst({ pools, troubled_pools: troubled = [] }) {
+  const ranks = new Map(troubled.map((name, rank) => [name, rank]));
+  const rank = ({ name }) => ranks.get(name) ?? troubled.length;
+  return pools.toSorted((one, other) => rank(one) - rank(other));
+}
+
+/** Returns the pool with exactly this name, or else the pools whose name or backends match; `found` has those backends. */
+function search(pools, wanted) {
+  const named = pools.filter(({ name }) => name.toLowerCase() === wanted);
+  if (named.length) return named;
+  const matches = (...texts) => texts.some((text) => text?.toLowerCase().includes(wanted));
+  return pools.flatMap((pool) => {
+    if (matches(pool.name)) return [pool];
+    const found = pool.backends?.filter((backend) => matches(backend.name, backend.address, backend.zone, backend.state, idleReason(backend)));
+    return found?.length ? [{ ...pool, found }] : [];
+  });
+}
+
 /**
  * The whole table.
- * @param {{isOpen, toggle, show, drain, countedNodes, areAllowed: boolean}} actions
+ * @param {{isOpen, toggle, search, show, drain, limit, countedNodes, isSearching: boolean, areAllowed: boolean}} actions
  */
 export function poolTable(actions) {
   const heads = COLUMNS.map(([title, classes]) => make(["th", ...classes.split(" ")].join("."), { scope: "col" }, title));
+  heads[COURSE - 2].title = "In flight, and max_connections after a slash";
   heads[COURSE - 1].title = "In flight from this node";
   const table = make("table.pools", {}, make("thead", {}, make("tr", {}, ...heads)));
   const filter = document.getElementById("filter");
-  let [pools, wanted] = [[], ""];
-  actions.isWanted = ({ name, address, zone, state }) =>
-    !wanted || [name, address, zone ?? "", state].some((text) => text.toLowerCase().includes(wanted));
+  let overview;
   const bodies = () => [...table.tBodies];
   let history = null;
   table.update = (now) => {
-    pools = now;
-    const all = pools.reduce((sum, { states }) => sum + Object.values(states).reduce((sum, some) => sum + some, 0), 0);
-    filter.hidden = all <= 12;
+    overview = now;
+    const wanted = filter.value.trim().toLowerCase();
+    const backends = now.pools.reduce((sum, pool) => sum + sizes(pool).all, 0);
+    filter.hidden = !actions.isSearching && Math.max(backends, now.pools.length) <= UNSEARCHED_MAX;
+    const pools = wanted ? search(troubledFirst(now), wanted) : troubledFirst(now);
+    // The backends of folded pools arrive with the next update.
+    document.getElementById("unmatched").hidden = !wanted || pools.length > 0 || now.pools.some((pool) => !pool.backends);
     keep(table, [null, ...pools], (pool) => pool === null ? "head" : `p ${pool.name}`, (pool) =>
       pool === null ? Object.assign(table.tHead, { update() {} }) : poolRows(actions));
     if (history && bodies().some((body) => !body.isDrawn)) table.draw(history);
@@ -214,9 +241,8 @@ export function poolTable(actions) {
     for (const body of bodies()) body.draw(history);
   };
   filter.addEventListener("input", () => {
-    wanted = filter.value.trim().toLowerCase();
-    if (wanted) actions.openAll(pools.map(({ name }) => name));
-    table.update(pools);
+    actions.search(filter.value.trim() !== "");
+    table.update(overview);
   });
   return table;
 }
