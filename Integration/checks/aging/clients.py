@@ -79,6 +79,13 @@ def talk_websockets(deployment, node, is_secure):
     run(sys.executable, SUPPORT / "websocket_peer.py", "talk", *target)
 
 
+def send_proxy_header(node):
+    with node.connect(8443) as connection:
+        connection.sendall(b"PROXY UNKNOWN\r\n")
+        while connection.recv(4096):
+            pass
+
+
 def fail_handshake(node):
     with node.connect(8443) as connection:
         connection.sendall(b"\x16\x03\x01\x00\x04\x01\x00\x00\x00")

@@ -46,6 +46,7 @@ class Run:
             for kind, event in events.COMMANDS.items():
                 self.tally.count(kind, event, self.deployment, number)
         self.tally.count("failed TLS handshakes", clients.fail_handshake, node)
+        self.tally.count("unexpected PROXY headers", clients.send_proxy_header, node)
         self.tally.attempt("HTTP/3 requests", clients.request_http3, self.deployment, node, self.burst_size)
         clients.transfer(self.deployment, node, self.slow_seconds)
 

@@ -22,6 +22,8 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     package var openTunnels = 0
     package var acceptedConnections = 0
     package var acceptFailures = 0
+    /// The number of PROXY headers from peers that `accept_proxy` does not list.
+    package var unexpectedProxyHeaders: Int = 0
     /// The clients that wait in the kernel's queue while the listener is at its `max_connections`.
     package var waitingClients: Int = 0
     /// The number of requests that Apus rejected or aborted before choosing a pool, by reason.

@@ -21,6 +21,8 @@ package enum TLSHandshakeFailure: UInt8, CaseIterable, Sendable {
     case malformed
     /// No certificate matches the SNI name, and the listener rejects unknown names.
     case unknownName
+    /// A peer that `accept_proxy` does not list sent a PROXY header.
+    case proxyHeader
 
     package var name: StaticString {
         switch self {
@@ -35,6 +37,7 @@ package enum TLSHandshakeFailure: UInt8, CaseIterable, Sendable {
         case .applicationProtocol: "no_application_protocol"
         case .malformed: "protocol_error"
         case .unknownName: "unrecognized_name"
+        case .proxyHeader: "proxy_header"
         }
     }
 

@@ -16,6 +16,7 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         case backendDown = "backend_down"
         case overloaded = "overloaded"
         case localErrors = "local_errors"
+        case proxyHeader = "proxy_header"
         case activeBackend = "active_backend"
         case noSpareHost = "no_spare_host"
         case backendList = "backend_list"

@@ -23,12 +23,15 @@ struct LocalErrorMeter: Sendable {
         fileprivate var connections: [String: Int] = [:]
         /// Requests by listener; a TCP connection or UDP session counts as one.
         fileprivate var requests: [String: Int] = [:]
+        /// PROXY headers from peers that `accept_proxy` does not list, by listener.
+        fileprivate var proxyHeaders: [String: Int] = [:]
         /// The clients that wait for a listener's `max_connections` at the time of the sample, by listener.
         fileprivate var waitingClients: [String: Int] = [:]
         var isLimitedByMemory: Bool = false
     }
 
     private var samples: [(time: Duration, counts: Counts)] = []
+    private var proxyHeaderMeter: UnexpectedProxyHeaderMeter = UnexpectedProxyHeaderMeter()
     /// The problems as of the latest sample.
     private(set) var problems: [NodeProblem] = []
 
@@ -43,6 +46,11 @@ struct LocalErrorMeter: Sendable {
         self.samples.append((time: time, counts: counts))
         window.isLimitedByMemory = self.samples.contains { $0.counts.isLimitedByMemory }
         self.problems = Self.findProblems(in: window, recent: recent)
+        self.problems += self.proxyHeaderMeter.update(
+            totals: counts.proxyHeaders,
+            headers: window.proxyHeaders,
+            requests: window.requests
+        )
         // A full listener rejects nobody, so its queue must outlast a window and be long for the rate of accepts.
         for (listener, count) in counts.waitingClients.sorted(by: { $0.key < $1.key }) {
             let share: Double = Double(count) / Double(count + recent.connections[listener, default: 0])
@@ -99,7 +107,12 @@ extension LocalErrorMeter.Counts {
             self.add(listener.udpStats?.endedSessionsByReason["resources_exhausted"] ?? 0, of: .resourcesExhausted)
             self.connections[listener.name] = listener.acceptedConnections + listener.acceptFailures + rejectedSessions
             if listener.waitingClients > 0 { self.waitingClients[listener.name] = listener.waitingClients }
-            let requests: Int = (listener.requestsByHTTPVersion ?? []).reduce(0) { $0 + $1.requests }
+            if listener.unexpectedProxyHeaders > 0 {
+                self.proxyHeaders[listener.name] = listener.unexpectedProxyHeaders
+            }
+            // An unexpected PROXY header counts as a request, with or without TLS.
+            let beforeTLS: Int = listener.handshakeFailuresByReason["proxy_header"] ?? 0
+            let requests: Int = (listener.requestsByHTTPVersion ?? []).reduce(beforeTLS) { $0 + $1.requests }
             self.requests[listener.name] = listener.protocolName == "http" ? requests : listener.acceptedConnections
         }
     }
@@ -121,6 +134,7 @@ extension LocalErrorMeter.Counts {
         result.errors = Self.increase(from: earlier.errors, to: self.errors)
         result.connections = Self.increase(from: earlier.connections, to: self.connections)
         result.requests = Self.increase(from: earlier.requests, to: self.requests)
+        result.proxyHeaders = Self.increase(from: earlier.proxyHeaders, to: self.proxyHeaders)
         return result
     }
 

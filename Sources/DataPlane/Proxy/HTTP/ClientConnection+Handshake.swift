@@ -39,6 +39,19 @@ extension ClientConnection {
         self.clientAddressString = self.client.addressString
     }
 
+    /// Returns whether invalid input begins with a PROXY header that `accept_proxy` would allow, and if so reports it.
+    func reportUnexpectedProxyHeader(in input: ByteBuffer) -> Bool {
+        guard !self.expectsProxyHeader,
+            case .complete = input.withUnsafeReadableBytes({ ProxyProtocolHeader.parse($0) })
+        else { return false }
+        self.listener.metrics.unexpectedProxyHeaders &+= 1
+        self.worker.unloggedFailures.add(
+            .unexpectedProxyHeader(listener: self.listener.name),
+            violatedRule: self.client.addressString
+        )
+        return true
+    }
+
     func setProxiedClientInfo(proxyHeader: ProxyProtocolHeader?) {
         self.proxiedClient = ProxiedClientInfo(self.client, proxyHeader: proxyHeader, at: self.listener)
         if let origin = self.proxiedClient { self.client = origin.sender }

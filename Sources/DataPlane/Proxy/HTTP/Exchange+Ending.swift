@@ -1,3 +1,4 @@
+import Backends
 import EventLoops
 import HTTPWire
 import NIOCore
@@ -18,6 +19,10 @@ extension Exchange {
         self.connection.resetClientToPeer()
         if let log = self.worker.accessLog {
             self.accessLogLine = ExchangeRecorder.beginLogLine(of: self, in: log)
+        }
+        if !self.connection.isSecure, self.connection.reportUnexpectedProxyHeader(in: head) {
+            // The line's `client` is the peer. Repeating its address here would bypass `mask_client`.
+            self.ensureExtras().errorDetail = InvalidResponseError("PROXY header from a client not in accept_proxy")
         }
         self.snapshot.settings.filterChains.preRoutingChain?.onInvalidRequest(head, FilterContext(self))
         self.respond(reason, now: now)

@@ -101,6 +101,10 @@ package final class FailureLogger: Sendable {
         case .scriptError(let pool, let backend):
             message = "script wrote to standard error"
             fields = ["pool": pool, "backend": backend, "output": entry.violatedRule]
+        case .unexpectedProxyHeader(let listener):
+            message = "rejected a PROXY header from a peer that accept_proxy does not list"
+            fields = ["listener": listener, "peer": entry.violatedRule]
+            fields["remedy"] = "if the peer is your load balancer, add it to the listener's accept_proxy"
         case .other:
             message = "too many distinct request failures to log individually; logging only their total"
             fields = ["remedy": "run 'apus pools' or check the access log for details"]

@@ -12,6 +12,8 @@ struct ListenerMetrics: Sendable {
     var acceptedConnections: UInt64 = 0
     /// The number of failed `accept` calls, for example because of too many open files.
     var acceptFailures: UInt64 = 0
+    /// The number of PROXY headers from peers that `accept_proxy` does not list.
+    var unexpectedProxyHeaders: UInt64 = 0
     /// The number of requests that Apus rejected or aborted before choosing a pool, indexed by ``LocalResponseReason``.
     var errorsByReason: [UInt64] = Array(repeating: 0, count: LocalResponseReason.allCases.count)
     /// TLS handshakes that were completed.
@@ -48,6 +50,7 @@ struct ListenerMetrics: Sendable {
         self.openTunnels += other.openTunnels
         self.acceptedConnections &+= other.acceptedConnections
         self.acceptFailures &+= other.acceptFailures
+        self.unexpectedProxyHeaders &+= other.unexpectedProxyHeaders
         for (index, count) in other.errorsByReason.enumerated() { self.errorsByReason[index] &+= count }
         self.directResponsesByStatus.merge(other.directResponsesByStatus) { $0 &+ $1 }
         self.configuredFailures &+= other.configuredFailures
@@ -70,6 +73,7 @@ extension ListenerReport {
         self.openTunnels = metrics.openTunnels
         self.acceptedConnections = Int(clamping: metrics.acceptedConnections)
         self.acceptFailures = Int(clamping: metrics.acceptFailures)
+        self.unexpectedProxyHeaders = Int(clamping: metrics.unexpectedProxyHeaders)
         self.errorsByReason = metrics.errorsByReason.keyedByName(LocalResponseReason.names)
         self.configuredFailures = Int(clamping: metrics.configuredFailures)
         for (status, count) in metrics.directResponsesByStatus {

@@ -13,6 +13,8 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
     typealias OutboundOut = ByteBuffer
 
     private static let headTerminator = Array("\r\n\r\n".utf8)
+    /// The first byte of a TLS handshake record.
+    private static let handshakeContentType: UInt8 = 22
 
     /// The owning connection; nil once the handler is removed.
     ///
@@ -34,6 +36,12 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
         // Discard further input: closing with unread data would reset the connection and lose the response.
         guard !self.hasResponded else { return }
         var bytes = self.unwrapInboundIn(data)
+        if self.head == nil, bytes.readableBytesView.first != Self.handshakeContentType, let client = self.client,
+            client.reportUnexpectedProxyHeader(in: bytes)
+        {
+            self.hasResponded = true
+            return client.failHandshake(.proxyHeader)
+        }
         if self.head == nil, !Self.isPlainHTTPRequest(bytes) {
             context.fireChannelRead(data)
             context.pipeline.syncOperations.removeHandler(self, promise: nil)
