@@ -17,6 +17,7 @@ USER 65532:65532
 # The ports for clients, health probes from a layer 4 load balancer, and cluster traffic (TCP and UDP).
 EXPOSE 8080 9902 7946 7946/udp
 # The health check queries /run/apus/admin.sock, so the configuration must use that admin address.
-HEALTHCHECK --interval=10s --timeout=3s --start-period=20s CMD ["/usr/bin/apus", "status", "--json"]
+# Unlike `apus status`, its command waits for no other member.
+HEALTHCHECK --interval=10s --timeout=3s --start-period=20s CMD ["/usr/bin/apus", "members", "--json"]
 ENTRYPOINT ["/usr/bin/apus"]
 CMD ["run"]

@@ -11,22 +11,37 @@ struct StatusCommand: ParsableCommand {
 
     @OptionGroup var admin: AdminAddressOption
 
-    @Flag(help: "Print the response as JSON.")
+    @Flag(help: "Exit with 1 if the cluster has a problem.")
+    var check: Bool = false
+
+    @Flag(help: "Print the status and the problems as JSON.")
     var json = false
 
     func run() throws {
+        let problems: [ClusterProblem]?
         if json {
-            Console.write(String(decoding: try admin.withClient { try $0.get("/v1/status") }, as: UTF8.self))
+            let body: [UInt8] = try admin.withClient { try $0.get("/v1/status") }
+            problems = fetchProblems()
+            let document: [UInt8] = problems.map { ReportFormatter.statusJSON(body, adding: $0) } ?? body
+            Console.write(String(decoding: document, as: UTF8.self))
         } else {
             let (status, members) = try admin.withClient { (try $0.status(), try? $0.members()) }
-            do {
-                for line in ReportFormatter.problems(try admin.client().problems()) { Console.print(line) }
-            } catch {
-                Console.printError("apus: cannot list problems: \(error)")
-            }
+            problems = fetchProblems()
+            for line in ReportFormatter.problems(problems ?? []) { Console.print(line) }
             for line in ReportFormatter.status(status, members: members ?? []) {
                 Console.print(line)
             }
+        }
+        if check, problems?.isEmpty != true { throw ExitStatus.failed }
+    }
+
+    /// Returns the cluster's problems, or prints the error and returns nil.
+    private func fetchProblems() -> [ClusterProblem]? {
+        do {
+            return try admin.client().problems()
+        } catch {
+            Console.printError("apus: cannot list problems: \(error)")
+            return nil
         }
     }
 }
