@@ -1,8 +1,6 @@
 import ApusConfiguration
 import ArgumentParser
 import Control
-import Glibc
-import Node
 import Terminal
 
 /// The `--admin` option, with helpers for calling that node's admin API.
@@ -10,8 +8,8 @@ struct AdminAddressOption: ParsableArguments {
     @Option(
         name: .customLong("admin"),
         help: """
-            The node's admin address: HOST:PORT, [IPv6]:PORT or unix:/path. Default: unix:/run/apus/admin.sock, where the \
-            packaged node listens, if that exists, else 127.0.0.1:9901.
+            The node's admin address: HOST:PORT, [IPv6]:PORT or unix:/path. Default: this host's first running instance, \
+            at unix:/run/apus/admin.sock, admin-2.sock and so on, or else at 127.0.0.1:9901 and the following ports.
             """,
         transform: { text in
             guard let endpoint = Endpoint(text: text) else {
@@ -24,19 +22,9 @@ struct AdminAddressOption: ParsableArguments {
 
     @OptionGroup var token: TokenFileOption
 
-    /// The admin socket of the first Apus process on a host, when run by the systemd units that ship with Apus.
-    static let firstInstanceAdminSocketPath = "/run/apus/admin.sock"
-
-    var endpoint: Endpoint { self.endpoint(instance: nil) }
-
-    /// Returns the `--admin` address, or else the default admin address, which is that of `apus@N` if `instance` is N.
-    func endpoint(instance: Int?) -> Endpoint {
-        if let given = self.given { return OwnerToken.address(named: given) ?? given }
-        if let instance { return Endpoint.unix(Self.firstInstanceAdminSocketPath).forInstance(instance) }
-        // Prefer the systemd service's admin socket. A user who may not use it gets that error, unless they run a node.
-        let mode: CInt = OwnerToken.read(for: Configuration.defaultAdminAddress) == nil ? F_OK : W_OK
-        return access(Self.firstInstanceAdminSocketPath, mode) == 0
-            ? .unix(Self.firstInstanceAdminSocketPath) : Configuration.defaultAdminAddress
+    /// The `--admin` address, or else that of this host's first running instance.
+    var endpoint: Endpoint {
+        self.given.map { OwnerToken.address(named: $0) ?? $0 } ?? LocalInstanceFinder().firstRunning
     }
 
     /// Calls the admin API.
@@ -55,10 +43,8 @@ struct AdminAddressOption: ParsableArguments {
     }
 
     /// Creates an admin API client, or prints the error and exits with 1 if the token file is invalid.
-    ///
-    /// Without `--admin`, `instance` selects which of the host's `apus@N` systemd services to connect to.
-    func client(instance: Int? = nil, timeout: Duration = .seconds(5)) throws -> AdminClient {
-        let endpoint = self.endpoint(instance: instance)
+    func client(at instance: Endpoint? = nil, timeout: Duration = .seconds(5)) throws -> AdminClient {
+        let endpoint = instance ?? self.endpoint
         do {
             return AdminClient(
                 endpoint: endpoint,

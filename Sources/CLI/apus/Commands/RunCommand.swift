@@ -34,9 +34,11 @@ struct RunCommand: AsyncParsableCommand {
         }
     }
 
+    static let instanceNumbers: ClosedRange<Int> = 1...1_000
+
     /// Throws if the instance number is out of range.
     static func validateInstanceNumber(_ instance: Int?) throws {
-        if let instance, !(1...1_000).contains(instance) {
+        if let instance, !instanceNumbers.contains(instance) {
             throw ValidationError("--instance must be 1 to 1000, got \(instance)")
         }
     }

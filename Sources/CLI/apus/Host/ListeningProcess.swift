@@ -7,7 +7,7 @@ struct ListeningProcess {
     /// The process ID, or nil if it is not visible to this user.
     private var pid: Int?
     private var name = ""
-    private var userID: uid_t
+    private(set) var userID: uid_t
 
     var isPIDKnown: Bool { self.pid != nil }
     /// Whether the listening process is systemd, which listens on behalf of services.
@@ -35,6 +35,25 @@ struct ListeningProcess {
         let wanted = host.canonicalPath(of: file)
         return files.isEmpty
             ? file == ConfigurationFileArguments.defaultPath : files.contains { host.canonicalPath(of: $0) == wanted }
+    }
+
+    /// The `--instance` number, if the process is a node that has one.
+    var instanceNumber: Int? { self.pid.flatMap(Self.instanceNumber(ofProcess:)) }
+
+    /// The `--instance` numbers of all nodes that this user can see.
+    static var runningInstanceNumbers: Set<Int> {
+        let paths: [String] = HostConfigurationEnvironment().paths(matching: "/proc/[0-9]*")
+        return Set(paths.compactMap { Int($0.dropFirst("/proc/".count)).flatMap(Self.instanceNumber(ofProcess:)) })
+    }
+
+    private static func instanceNumber(ofProcess pid: Int) -> Int? {
+        guard HostConfigurationEnvironment.isApusProcess(pid) else { return nil }
+        let words: [Substring] = HostConfigurationEnvironment.procFileContents(of: "/proc/\(pid)/cmdline")
+            .split { $0 == "\0" || $0 == "=" }
+        guard words.dropFirst().first == "run", let index = words.firstIndex(of: "--instance"),
+            let number = words.dropFirst(index + 1).first.flatMap({ Int($0) })
+        else { return nil }
+        return RunCommand.instanceNumbers.contains(number) ? number : nil
     }
 
     private static func isFile(_ path: String) -> Bool {
