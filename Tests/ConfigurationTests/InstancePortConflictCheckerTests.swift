@@ -42,6 +42,21 @@ struct InstancePortConflictCheckerTests {
         #expect(self.problems(held, LocalMachineInfo(instanceCount: 2)) == [])
     }
 
+    @Test(arguments: [
+        ("health: {address: 0.0.0.0:9902}", true), ("health: {socket: health}", true),
+        ("health: {address: 0.0.0.0:81}\nadmin: {address: 127.0.0.1:80}", true),
+        ("health: {address: 10.0.0.5:9902}", false), ("health: {address: 0.0.0.0:9903}", false),
+        ("health: {socket: health}\nadmin: {address: 'unix:/run/apus/admin.sock'}", false), ("", false),
+    ])
+    func a_future_second_instance_needs_its_admin_port(sections: String, isWarned: Bool) {
+        var host = LocalMachineInfo(systemdAddressesBySocketName: ["health": [.ip("::", port: 9_902)]])
+        let text = self.yaml("address: 0.0.0.0:8080", sections)
+        #expect(self.problems(text, host) == [])
+        host.mayGetSecondInstance = true
+        let found = self.problems(text, host).map { $0.contains("warning") && $0.contains("a second instance would") }
+        #expect(found == (isWarned ? [true] : []))
+    }
+
     @Test("a systemd address is shared, but an unknown socket name is not")
     func systemdAddresses() {
         let sockets: [String: [Endpoint]] = [

@@ -131,7 +131,10 @@ struct ConfigurationFileArgumentsTests {
             """
         try text.write(toFile: file, atomically: false, encoding: .utf8)
         var (host, warnings) = (LocalMachineInfo(), [String]())
-        host.checkPathWritable = { HostConfigurationEnvironment.writeAccessError(forFile: $0, isForService: true) }
+        let unit = SystemdServiceUnit(in: [Manual.root.appending(path: "Packaging/systemd").path])
+        host.checkPathWritable = {
+            HostConfigurationEnvironment.writeAccessError(forFile: $0, units: $0.hasPrefix("/run/apus/") ? [unit] : [])
+        }
         _ = try ConfigurationFileArguments.load(path: file, hostContext: host) { warnings.append($0) }
         #expect(warnings.map { $0.contains("\(path): \(problem ?? "")") } == (problem == nil ? [] : [true, true]))
     }

@@ -28,13 +28,23 @@ struct HostConfigurationEnvironment: ConfigurationEnvironment {
 
     /// Returns why this process cannot write to a file or create it, or nil if it can.
     ///
-    /// `isForService` means that systemd will start the node, and create its directories first.
-    static func writeAccessError(forFile path: String, isForService: Bool) -> String? {
+    /// `units` are the systemd services that will run the node, if any.
+    static func writeAccessError(forFile path: String, units: [SystemdServiceUnit]) -> String? {
         if faccessat(AT_FDCWD, path + "/", F_OK, AT_EACCESS) == 0 { return String(cString: strerror(EISDIR)) }
+        if let error = units.compactMap({ $0.sandboxError(writing: path) }).first { return error }
         let directory = String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])
         // The first two belong to the service's user, and /dev/stdout is a different file for the node.
-        if ["/run/apus", "/var/log/apus", "/dev"].contains(directory), isForService || access(directory, F_OK) == 0 {
+        if ["/run/apus", "/var/log/apus", "/dev"].contains(directory), units.isEmpty || directory == "/dev",
+            access(directory, F_OK) == 0
+        {
             return nil
+        }
+        if units.contains(where: { $0.managedDirectories.contains(directory) }) {
+            // systemd creates the directory, or changes the owner of all its files. A node replaces an old socket.
+            var status: stat = stat()
+            guard Self.writeAccessError(forDirectory: directory) == nil, stat(path, &status) == 0,
+                status.st_mode & S_IFMT == S_IFREG
+            else { return nil }
         }
         if faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) == 0 { return nil }
         return errno == ENOENT ? Self.writeAccessError(forDirectory: directory) : String(cString: strerror(errno))

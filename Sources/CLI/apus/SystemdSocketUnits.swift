@@ -6,7 +6,7 @@ import Import
 /// Reads the host's systemd unit files to find the enabled Apus instances and the sockets that systemd opens for them.
 struct SystemdSocketUnits {
     /// The unit directories, in increasing order of precedence.
-    private static let standardDirectories = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]
+    static let standardDirectories = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]
     /// The listen addresses of the socket units that ship with Apus, assumed if those units are not installed.
     private static let defaultAddressesBySocketName: [String: [Endpoint]] = [
         "http": [.ip("::", port: 80)],
@@ -22,14 +22,17 @@ struct SystemdSocketUnits {
     }
 
     /// The highest instance number among the enabled `apus@` units, or 1 if none is enabled.
-    var highestEnabledInstance: Int {
+    var highestEnabledInstance: Int { self.enabledInstances.max() ?? 1 }
+
+    /// The instance numbers of the enabled `apus@` units.
+    var enabledInstances: [Int] {
         self.unitDirectories.flatMap {
             HostConfigurationEnvironment().paths(matching: "\($0)/apus.target.wants/apus@*.service")
         }
         .compactMap { path in
             path.split(separator: "@").last.flatMap { Int($0.dropLast(".service".count)) }
         }
-        .filter { (1...1_000).contains($0) }.max() ?? 1
+        .filter { RunCommand.instanceNumbers.contains($0) }
     }
 
     /// This host's configuration paths and systemd sockets, for `apus import`; nil unless Apus is installed as a systemd service.

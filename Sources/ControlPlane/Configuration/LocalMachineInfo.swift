@@ -4,6 +4,8 @@ package struct LocalMachineInfo: Sendable {
     package var instanceCount: Int
     /// Whether the number of Apus instances was auto-detected, in which case port conflicts are warnings, not errors.
     package var isInstanceCountDetected: Bool
+    /// Whether to warn about an admin port that a second instance could not use, although there is only one.
+    package var mayGetSecondInstance: Bool = false
     /// The listening addresses of each systemd socket unit, keyed by `FileDescriptorName=`.
     package var systemdAddressesBySocketName: [String: [Endpoint]]
     /// The names of systemd's UDP sockets; nil if unknown.

@@ -24,16 +24,20 @@ struct CheckCommand: AsyncParsableCommand {
     func run() async throws {
         var host = hostValidationContext
         host.isUpgrading = upgrade
+        host.mayGetSecondInstance = instance == nil
         // Check as the systemd service's user, who may lack access to files and ports that root can use.
-        let service = file.isDefaultPath ? SystemdServiceUser() : nil
-        let isForService: Bool = service != nil
+        let enabled: [Int] = file.isDefaultPath ? SystemdSocketUnits().enabledInstances : []
+        let installed: [SystemdServiceUnit] =
+            file.isDefaultPath ? (enabled.isEmpty ? [1] : enabled).map { SystemdServiceUnit(instance: $0) } : []
+        let service: SystemdServiceUser? = installed.first.flatMap { SystemdServiceUser(of: $0) }
+        let units: [SystemdServiceUnit] = service == nil ? [] : installed
         host.checkPathWritable = {
-            HostConfigurationEnvironment.writeAccessError(forFile: $0, isForService: isForService).map {
+            HostConfigurationEnvironment.writeAccessError(forFile: $0, units: units).map {
                 $0 + ", so a start or reload would fail"
             }
         }
         host.isSocketForbidden = { faccessat(AT_FDCWD, $0, W_OK, AT_EACCESS) != 0 && errno == EACCES }
-        host.inaccessibleDirectories = service?.directoriesHiddenBySandbox ?? []
+        host.inaccessibleDirectories = units.flatMap(\.hiddenDirectories)
         let user = service.flatMap { $0.trySwitchEffectiveUser() ? $0 : nil }
         let configuration: Configuration
         do {

@@ -92,6 +92,22 @@ struct InstancePortConflictChecker {
             if binding.isOffsetPerInstance { self.checkPerInstancePort(binding) } else { self.checkFixedPort(binding) }
             self.checkBindable(binding)
         }
+        if self.host.instanceCount == 1, self.host.mayGetSecondInstance { self.checkSecondAdminPort() }
+    }
+
+    /// Warns if a second instance would get the health port as its admin port, as with the usual 9901 and 9902.
+    private func checkSecondAdminPort() {
+        for admin in self.bindings where admin.key.hasPrefix("admin.") {
+            guard let port = admin.port,
+                let health = self.bindings.first(where: {
+                    $0.key.hasPrefix("health.") && $0.port == port + 1 && $0.overlaps(admin)
+                })
+            else { continue }
+            (admin.field ?? health.field)?.reportWarning(
+                "a second instance would have port \(port + 1) for \(admin.key), which \(health.key) uses; "
+                    + "set admin.address to unix:/run/apus/admin.sock, or choose another port"
+            )
+        }
     }
 
     /// Reports an address that cannot be bound, for example because another program uses it.
