@@ -224,11 +224,11 @@ check_manual_configuration() {
     awk '/^```yaml$/ { inside = 1; next } /^```$/ && inside { exit } inside' "$APUS_ROOT/docs/configuration.md" \
         >"$WORK/manual.md.yaml"
     expect "the manual's configuration is valid" "$APUS" check --config "$WORK/manual.md.yaml"
-    sed -e "s|\[::\]:8080|127.0.0.1:0|; s|0\.0\.0\.0:9902|127.0.0.1:0|; s|127\.0\.0\.1:9901|unix:$WORK/manual.sock|" \
+    sed -e "s|\[::\]:8080|127.0.0.1:0|; s|0\.0\.0\.0:9902|127.0.0.1:0|; s|/run/apus/admin\.sock|$WORK/manual.sock|" \
         -e "s|127\.0\.0\.1:8001|127.0.0.1:$FIRST_PORT|; s|127\.0\.0\.1:8002|127.0.0.1:$SECOND_PORT|" \
         -e "s|127\.0\.0\.1:8003|127.0.0.1:$THIRD_PORT|" "$WORK/manual.md.yaml" >"$configuration"
     expect "all addresses in the manual's configuration were replaced" \
-        test "$(grep --count --extended-regexp ':(8080|990[12]|800[123])' "$configuration")" = 0
+        test "$(grep --count --extended-regexp ':(8080|9902|800[123]|/run/apus/)' "$configuration")" = 0
     start_node manual "$configuration"
     node=$STARTED
     URL=http://$NODE_ADDRESS expect_clean_load "the manual's configuration under 64 connections for ${LOAD_SECONDS} s" \
