@@ -59,11 +59,13 @@ extension ProxyServer {
 
     /// Closes the listeners, and waits until all client connections have closed or the deadline passes.
     ///
-    /// Keep-alive connections are closed only after one idle second, to avoid losing a request in transit. TCP streams
-    /// run until they end or the deadline passes, since only their endpoints know when they are done.
+    /// Keep-alive connections are closed only after one idle second, to avoid losing a request in transit. WebSockets
+    /// and idle TCP streams are closed gradually in the last third of the time.
     ///
     /// - Returns: The client connections, and the exchanges and streams, that remain at the deadline.
     package func drain(deadline: ContinuousClock.Instant) async -> (clients: Int, exchanges: Int) {
+        let closer: Task<Void, Never> = Task { await self.closeLongLivedConnections(before: deadline) }
+        defer { closer.cancel() }
         if self.state.withLockedValue({ $0.listeners.contains { $0.isSocketInherited && $0.acceptor != nil } }) {
             let start = NIODeadline.now()
             await self.serveSharedSocketsDuringShutdown(

@@ -3,8 +3,8 @@ import Harness
 import Testing
 
 extension Scenarios {
-    /// All nodes count open WebSockets, which survive a reload and a backend drain, and close at `drain.deadline` when
-    /// their node stops.
+    /// All nodes count open WebSockets, which survive a reload and a backend drain, and close shortly before
+    /// `drain.deadline` when their node stops.
     @Test(.scenario(.webSockets), .enabled(if: ScenarioName.webSockets.isSelected), .timeLimit(.minutes(3)))
     func webSockets() async throws {
         let scenario = Scenario.current
@@ -53,14 +53,14 @@ extension Scenarios {
         }
     }
 
-    /// Stops a node, whose WebSockets stay open during the 2 s drain notice and the 10 s drain deadline.
+    /// Stops a node, whose WebSockets stay open during the 2 s drain notice and two thirds of the 10 s deadline.
     private static func stop(_ node: Instance, with socketCount: Int, _ load: LoadGenerator, _ scenario: Scenario)
         async throws
     {
         scenario.record.mark("\(node) stops")
         async let stopping = Self.measureTime { try await node.host.shell("systemctl stop \(node.unit)") }
-        try await Task.sleep(for: .seconds(9))
-        scenario.expect(load.failed == 0, "\(load.failed) WebSockets closed before the deadline")
+        try await Task.sleep(for: .seconds(8))
+        scenario.expect(load.failed == 0, "\(load.failed) WebSockets closed before the last third of the deadline")
         let took = try await stopping
         scenario.expect("stopping \(node) with \(socketCount) WebSockets", took: took, within: .seconds(15))
         try await eventually("the node's WebSockets are closed", within: .seconds(5)) { load.failed >= socketCount }

@@ -50,9 +50,7 @@ extension TCPProxyStream {
     ///
     /// This counts as activity, since a slow receiver may take longer than the idle timeout to empty the send buffers.
     private func hasSendQueueChangedSinceLastCheck() -> Bool {
-        let left =
-            (self.clientSide?.connection.unacknowledgedBytes ?? 0)
-            + (self.backendSide?.connection.unacknowledgedBytes ?? 0)
+        let left: Int = self.undeliveredBytes
         defer { self.unsentBytesAtLastCheck = left }
         return left != self.unsentBytesAtLastCheck
     }

@@ -54,6 +54,8 @@ struct TCPStreamStateMachine {
     /// Whether the latest attempt established a connection.
     private var hasConnected: Bool = false
 
+    var isOpenBothWays: Bool { self.phase == .open && !self.hasClientInputEnded && !self.hasBackendInputEnded }
+
     /// Whether another backend may be tried.
     func canRetry(under rules: RetryRules) -> Bool {
         self.attemptCount < rules.maxAttempts

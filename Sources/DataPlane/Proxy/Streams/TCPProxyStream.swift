@@ -83,6 +83,10 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     var consecutiveIdleChecks = 0
     /// The bytes still queued for the client and the backend at the last timeout check.
     var unsentBytesAtLastCheck = 0
+    /// Whether the client sent the last bytes that were forwarded.
+    private(set) var awaitsReply: Bool = false
+    /// When the stream last had traffic during a shutdown, in monotonic nanoseconds; 0 if it has had none.
+    var lastTrafficInDrain: UInt64 = 0
 
     // Intrusive list links for the worker's stream list and the pool's wait queue.
     var nextStream: TCPProxyStream?
@@ -105,6 +109,8 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     func bytesForwarded(_ count: Int, from side: TCPStreamStateMachine.Side) {
         self.consecutiveIdleChecks = 0
         self.stateMachine.bytesForwarded()
+        self.awaitsReply = side == .client
+        if self.worker.isDraining { self.lastTrafficInDrain = self.worker.now }
         switch side {
         case .client:
             self.stats.countBytesIn(count)
@@ -120,6 +126,11 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     ///
     /// This does not reset the idle timeout, but it rules out failover, since another backend would miss them.
     func bytesDiscarded() { self.stateMachine.bytesForwarded() }
+
+    /// The forwarded bytes that the client or the backend has yet to acknowledge.
+    var undeliveredBytes: Int {
+        (self.clientSide?.connection.unacknowledgedBytes ?? 0) + (self.backendSide?.connection.unacknowledgedBytes ?? 0)
+    }
 
     /// Whether to read from one side while no data is being forwarded, either to complete connection setup or to detect
     /// a close.

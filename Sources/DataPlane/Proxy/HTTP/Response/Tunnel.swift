@@ -110,12 +110,23 @@ enum Tunnel {
             connection.exchange.map { $0.stateMachine.isTunnel && $0.isInFlight(at: backend) } ?? false
         }
         for connection in worker.clients.connections(where: isAffected) where isAffected(connection) {
-            if self.sendGoingAwayToBackend(of: connection), let exchange = connection.exchange {
-                self.closeBackend(of: exchange, timeout: self.closeHandshakeTimeout, now: worker.now)
-            }
-            self.sendGoingAwayToClient(of: connection)
-            connection.exchange?.finish(.backendWithdrawn, now: worker.now)
+            self.close(on: connection, reason: .backendWithdrawn)
         }
+    }
+
+    /// Ends a tunnel in order, with a Close frame to both sides of a WebSocket.
+    static func close(on connection: ClientConnection, reason: LocalResponseReason) {
+        let now: UInt64 = connection.worker.now
+        if self.sendGoingAwayToBackend(of: connection), let exchange = connection.exchange {
+            self.closeBackend(of: exchange, timeout: self.closeHandshakeTimeout, now: now)
+        }
+        self.sendGoingAwayToClient(of: connection)
+        connection.exchange?.finish(reason, now: now)
+    }
+
+    /// Whether a tunnel is an open WebSocket on which neither side is partway through a frame.
+    static func isBetweenFrames(_ exchange: Exchange) -> Bool {
+        exchange.requestBodyReader.canInsertCloseFrame && exchange.responseBodyReader.canInsertCloseFrame
     }
 
     /// Sends a Close frame to both sides of a WebSocket.
