@@ -3,7 +3,7 @@
 import json
 import signal
 
-from common import TIMEOUT, address, finish, replace_file, until
+from common import TIMEOUT, address, finish, replace_file, run, until
 from logins import get
 from nodes import Guest
 
@@ -62,6 +62,12 @@ def rotate_logs(deployment, _):
         node.process.send_signal(signal.SIGUSR1)
         until("the access log is reopened", lambda node=node, log=log: get(node, "/tiny") and log.stat().st_size > 0)
         until("the other outputs are reopened", lambda others=others: all(each.exists() for each in others))
+
+
+def move_address(_, turn):
+    """Replaces one of the host's addresses with a new one."""
+    run("ip", "address", "add", address("10.99", turn + 1), "dev", "lo")
+    run("ip", "address", "flush", "dev", "lo", "to", address("10.99", turn))
 
 
 def ban_and_unban(deployment, turn):
@@ -134,6 +140,7 @@ CHANGES = {
     "valid and invalid reloads": reload,
     "changed certificates, maps and backend lists": replace_files,
     "log rotations": rotate_logs,
+    "addresses that left the host": move_address,
 }
 # These run several times a turn.
 COMMANDS = {

@@ -94,6 +94,7 @@ struct ProxyService: Service {
                     await self.proxy.authKeyRefresher.refreshRemoteJWKS()
                 }
             }
+            group.addTask { await HostAddressMonitor(proxy: self.proxy, logger: self.logger).run() }
             group.addTask { await self.hostCoordinator.run { self.reloader.drainSettings.noticePeriod } }
             group.addTask { try? await gracefulShutdown() }
             defer { group.cancelAll() }

@@ -295,6 +295,17 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     // MARK: Addresses
 
+    /// Fails a client's connection to one of these local addresses as TCP keepalive would, and returns whether it did.
+    func dropIfAccepted(on addresses: Set<IPAddress>) -> Bool {
+        guard self.clientAddress != nil, let local = self.localEndpoint, addresses.contains(local.address) else {
+            return false
+        }
+        // After an orderly close, the kernel would keep retransmitting.
+        StreamSocket.resetOnClose(self.socket)
+        self.fail(ETIMEDOUT, "recv")
+        return true
+    }
+
     package override var remoteEndpoint: ProxyProtocolHeader.AddressAndPort? {
         self.clientAddress ?? ProxyProtocolHeader.AddressAndPort(ListeningSocket.peerAddress(of: self.socket))
     }

@@ -1,3 +1,4 @@
+package import Base
 import CLinux
 import Glibc
 import NIOConcurrencyHelpers
@@ -126,6 +127,12 @@ package final class EpollEventLoop: @unchecked Sendable {
         self.sourceTable.remove(socket)
         var event = clinux_event(events: 0, data: 0)
         _ = clinux_epoll_control(self.epollFD, CLINUX_UNWATCH, socket, &event)
+    }
+
+    /// Fails the connections that clients made to these local addresses, and returns their number.
+    package func dropClients(of addresses: Set<IPAddress>) -> Int {
+        assert(self.isOnLoopThread)
+        return self.sourceTable.sources.count { ($0 as? SocketConnection)?.dropIfAccepted(on: addresses) == true }
     }
 
     /// Keeps a socket's handler alive until this event loop iteration ends, then calls its `iterationEnded()`.
