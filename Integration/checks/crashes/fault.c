@@ -1,10 +1,12 @@
 // A preloaded library that crashes the thread which calls the function FAULT_IN, once the file FAULT_FILE exists. FAULT names the crash.
+// Only threads whose names start with FAULT_THREAD are affected.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -28,12 +30,24 @@ static void corrupt_heap(void) {
     free(next);
 }
 
+static int is_chosen_thread(void) {
+    char name[16] = "";
+    prctl(PR_GET_NAME, name);
+    return strncmp(name, getenv("FAULT_THREAD"), strlen(getenv("FAULT_THREAD"))) == 0;
+}
+
+static void hang(void) {
+    unlink(getenv("FAULT_FILE"));
+    for (;;) pause();
+}
+
 static void *crash_or_find(const char *function) {
-    if (is_set("FAULT_IN", function) && access(getenv("FAULT_FILE"), F_OK) == 0) {
+    if (is_set("FAULT_IN", function) && access(getenv("FAULT_FILE"), F_OK) == 0 && is_chosen_thread()) {
         if (is_set("FAULT", "overflow")) overflow(0);
         if (is_set("FAULT", "smash")) smash();
         if (is_set("FAULT", "heap")) corrupt_heap();
         if (is_set("FAULT", "null")) null_function();
+        if (is_set("FAULT", "hang")) hang();
         __builtin_trap();
     }
     return dlsym(RTLD_NEXT, function);

@@ -78,9 +78,10 @@ class Node:
             return self.process.wait(TIMEOUT)
 
 
-def start_faulty(fault, function, **options):
+def start_faulty(fault, function, thread="", **options):
     trigger = Path(tempfile.mkdtemp(dir=WORK)) / "now"
-    node = Node(env={"LD_PRELOAD": WORK / "fault.so", "FAULT": fault, "FAULT_IN": function, "FAULT_FILE": trigger}, **options)
+    env = {"LD_PRELOAD": WORK / "fault.so", "FAULT": fault, "FAULT_IN": function, "FAULT_THREAD": thread, "FAULT_FILE": trigger}
+    node = Node(env=env, **options)
     return node, trigger
 
 
@@ -115,6 +116,15 @@ def signals():
         node = Node()
         node.process.send_signal(number)
         check_report(f"{number.name} from another process", node, number)
+
+    for name, thread in [("a data plane loop", "TP-"), ("the control loop", "NIO-ELT-")]:
+        node, trigger = start_faulty("hang", "epoll_wait", thread)
+        trigger.touch()
+        until(lambda trigger=trigger: not trigger.exists())
+        # A watchdog waits until several heartbeats are missing.
+        time.sleep(3)
+        node.process.send_signal(signal.SIGABRT)
+        check_report(f"a hang of {name}, after a watchdog's SIGABRT,", node, signal.SIGABRT, frame="fault.so+0x")
 
     node, trigger = start_faulty("overflow", "sem_timedwait", prefix=PID_1)
     trigger.touch()

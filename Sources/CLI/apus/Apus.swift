@@ -1,4 +1,5 @@
 import ArgumentParser
+import Base
 import CCrash
 import Control
 import Node
@@ -53,7 +54,7 @@ struct Apus: AsyncParsableCommand {
     )
 
     static func main() async {
-        apus_report_crashes()
+        apus_report_crashes { AwaitedThread.current }
         let written = Array(CommandLine.arguments.dropFirst())
         if written.first == RunCommand.configuration.commandName { StartupSignalRecorder.catchSignals() }
         let arguments: [String] = CheckCommand.translateNginxAndHAProxyFlags(in: written)

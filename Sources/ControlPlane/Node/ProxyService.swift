@@ -51,6 +51,8 @@ struct ProxyService: Service {
         await self.detectCrash()
         await self.reloader.resolveBackends()
         await self.proxy.start()
+        // The first ping identifies the loops' threads, for the report of one that hangs.
+        _ = await self.proxy.pingAllEventLoops()
         self.readiness.markListenersBound()
         let memory = HeapTrimmer()
         try await withThrowingTaskGroup(of: Void.self) { group in

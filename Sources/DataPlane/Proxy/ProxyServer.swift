@@ -43,6 +43,8 @@ package final class ProxyServer: Sendable {
     private let certificateMonitor: CertificateFileMonitor
     let state: NIOLockedValueBox<State>
     let reportBarrier: ReportBarrier = ReportBarrier()
+    /// The `pthread_t` of each event loop that has responded to a ping, by the order of the pings.
+    let loopThreads: NIOLockedValueBox<[Int: UInt]> = NIOLockedValueBox([:])
 
     package var bans: BanTable { self.listenerResources.bans }
     package var rateLimitBuckets: TokenBucketTable { self.listenerResources.tokenBuckets }
@@ -263,24 +265,6 @@ package final class ProxyServer: Sendable {
     /// The names of listeners whose sockets have failed.
     package var failedListenerNames: [String] {
         self.state.withLockedValue { $0.listeners }.filter { $0.acceptor?.hasSocketFailed ?? false }.map(\.name)
-    }
-
-    /// Waits until every data plane event loop and the control loop have run a task.
-    ///
-    /// - Returns: Whether all responded. The call does not return while a loop is stuck.
-    package func pingAllEventLoops() async -> Bool {
-        guard await self.pingWorkers() else { return false }
-        return (try? await self.controlLoop.submit {}.get()) != nil
-    }
-
-    /// Waits until every data plane event loop has run a task.
-    ///
-    /// - Returns: Whether all responded. The call does not return while a loop is stuck.
-    package func pingWorkers() async -> Bool {
-        for worker in self.workers {
-            guard (try? await worker.eventLoop.submit {}.get()) != nil else { return false }
-        }
-        return true
     }
 
     // MARK: Maintenance

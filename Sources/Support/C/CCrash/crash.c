@@ -4,13 +4,14 @@
 
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
 
-void apus_report_crashes(void) {}
+void apus_report_crashes(unsigned long (*awaited_thread)(void)) {}
 
 #else
 
 #include <dlfcn.h>
 #include <link.h>
 #include <poll.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -28,6 +29,8 @@ enum {
     MAX_FRAMES = 48,
     /// How long the handler waits for a full pipe or terminal.
     WRITE_WAIT_MILLISECONDS = 200,
+    /// How long a hung thread gets to begin its report, which it cannot do in an uninterruptible system call.
+    FORWARD_WAIT_MILLISECONDS = 1000,
     /// The time after which the process ends, whatever the handler is doing.
     DEADLINE_MICROSECONDS = 500000,
 };
@@ -48,6 +51,7 @@ static volatile sig_atomic_t first_signal;
 static sigjmp_buf after_unwinding;
 static volatile sig_atomic_t is_unwinding;
 static volatile int frame_count;
+static unsigned long (*find_awaited_thread)(void);
 
 /// The report is shorter than PIPE_BUF, so one write keeps it in one piece.
 static char line[2048];
@@ -149,7 +153,16 @@ static void start_deadline(void) {
     setitimer(ITIMER_REAL, &timer, NULL);
 }
 
+/// A watchdog signals the whole process, and the kernel then picks a thread that is probably idle.
+static void forward_to_hung_thread(void) {
+    pthread_t thread = find_awaited_thread();
+    if (thread == 0 || pthread_equal(thread, pthread_self())) return;
+    if (pthread_kill(thread, SIGABRT) == 0) poll(NULL, 0, FORWARD_WAIT_MILLISECONDS);
+}
+
 static void handle_fatal_signal(int number, siginfo_t *info, void *context) {
+    // abort() and pthread_kill() signal one thread, which gives SI_TKILL.
+    if (number == SIGABRT && info->si_code != SI_TKILL) forward_to_hung_thread();
     int reporter = 0;
     if (!atomic_compare_exchange_strong(&reporting_thread, &reporter, gettid())) {
         // The reporting thread or its deadline ends the process.
@@ -166,8 +179,10 @@ static void handle_fatal_signal(int number, siginfo_t *info, void *context) {
     if (!is_fault) end_process(0);
 }
 
-void apus_report_crashes(void) {
-    // The unwinder initializes itself on first use, under a lock.
+void apus_report_crashes(unsigned long (*awaited_thread)(void)) {
+    find_awaited_thread = awaited_thread;
+    // This function and the unwinder initialize themselves on first use, under a lock.
+    find_awaited_thread();
     _Unwind_Backtrace(skip_frame, NULL);
     apus_use_signal_stacks();
     struct sigaction action = {.sa_sigaction = handle_fatal_signal, .sa_flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER};
