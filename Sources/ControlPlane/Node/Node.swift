@@ -208,7 +208,7 @@ package final class Node: Sendable {
                     nodeName: self.name,
                     logger: self.logger
                 ),
-                self.certificates, self.containerService,
+                self.certificates, self.containerService, WatchdogRestartService(readiness: self.readiness),
             ]
         var groupLogger = self.logger
         groupLogger.logLevel = max(groupLogger.logLevel, .error)

@@ -185,6 +185,8 @@ struct ProxyService: Service {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
                 await self.runPeriodically(Self.systemdStopTimeoutExtension / 2, immediately: true) {
+                    // An extension also postpones the watchdog, so a hung node must not send one.
+                    guard await self.proxy.pingAllEventLoops() else { return }
                     SystemdNotifier.extendTimeout(by: Self.systemdStopTimeoutExtension)
                 }
             }
