@@ -60,3 +60,18 @@ tests:
         eval_time: 25m
         exp_samples:
           - {labels: '{alertname="ApusErrors", pool="broken"}', value: 1}
+  - name: a node is reported until it returns or is no longer a target, but another program is not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="a", instance="dead"}', values: 1x5 0x3000}
+      - {series: 'up{job="a", instance="returned"}', values: 1x5 0x1600 1x1400}
+      - {series: 'up{job="a", instance="removed"}', values: 1x5 0x1600 stale}
+      - {series: 'up{job="a", instance="other"}', values: 1x5 0x3000}
+      - {series: 'apus_ready{job="a", instance="dead"}', values: 1x5 stale}
+      - {series: 'apus_ready{job="a", instance="returned"}', values: 1x5 stale}
+      - {series: 'apus_ready{job="a", instance="removed"}', values: 1x5 stale}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="ApusNodeDown", alertstate="firing"})
+        eval_time: 50h
+        exp_samples:
+          - {labels: '{instance="dead"}', value: 1}

@@ -13,8 +13,10 @@ groups:
           summary: "No Apus node responds to Prometheus"
           description: "Clients may get no service, and no other alert about Apus can fire."
       - alert: ApusNodeDown
-        # The second operand selects the targets that are Apus nodes, whatever their job is named.
-        expr: up == 0 and on (job, instance) count_over_time(apus_ready[1d])
+        # The second operand selects the targets that are Apus nodes, whatever their job is named. After a day, the alert sustains itself.
+        expr: >-
+          up == 0 and on (job, instance)
+          (count_over_time(apus_ready[1d]) or count_over_time(ALERTS{alertname="ApusNodeDown"}[1d]))
         for: 2m
         labels: {severity: warning}
         annotations:
