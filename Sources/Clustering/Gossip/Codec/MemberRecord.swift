@@ -52,7 +52,9 @@ extension PayloadWriter {
         writeByte((record.metadata.isReady ? 1 : 0) | (record.metadata.isDraining ? 2 : 0))
         if let alternateAddresses = record.alternateAddresses {
             writeAddresses(alternateAddresses)
-            if record.isTCPBlocked { writeByte(1) }
+            let digest: UInt64? = record.metadata.configurationDigest
+            if record.isTCPBlocked || digest != nil { writeByte(record.isTCPBlocked ? 1 : 0) }
+            if let digest { writeFixed64(digest) }
         }
         return endMessage(startingAt: mark)
     }
@@ -81,7 +83,7 @@ extension PayloadReader {
             let host = readString(), let instance = readVarint(max: UInt64(UInt16.max)), let zone = readString(),
             let version = readString(maxBytes: GossipWireFormat.maxVersionLength), let flags = readByte()
         else { return nil }
-        let metadata = MemberMetadata(
+        var metadata = MemberMetadata(
             host: host,
             instance: UInt16(instance),
             zone: zone,
@@ -93,6 +95,7 @@ extension PayloadReader {
         let alternateAddresses = hasMoreFields ? readAddresses() : nil
         guard !hasMoreFields || alternateAddresses != nil else { return nil }
         let isTCPBlocked = readByte().map { $0 & 1 != 0 } ?? false
+        metadata.configurationDigest = readFixed64()
         return MemberRecord(
             identity: head.identity,
             incarnation: head.incarnation,

@@ -17,10 +17,11 @@ extension GossipStateMachine {
         guard head.identity.epoch == entry.identity.epoch else { return head.identity.epoch > entry.identity.epoch }
         if head.incarnation != entry.incarnation { return head.incarnation > entry.incarnation }
         // With an unchanged incarnation number, the record matters only if it reports a worse state, may confirm a
-        // suspicion, or is a peer's claim that a dead member is alive.
+        // suspicion, is a peer's claim that a dead member is alive, or may restore the sender's configuration digest.
         return head.state.rawValue > entry.state.rawValue
             || head.state == .suspect && entry.state == .suspect
             || head.state.isLive && entry.state == .dead && head.identity != sender
+            || head.state == .alive && entry.isLive && head.identity == sender
     }
 
     /// Merges a member record.
@@ -53,6 +54,11 @@ extension GossipStateMachine {
                 enqueueUpdate(aboutMemberAt: slot)
             } else if !isFirstHand {
                 scheduleDeadMemberRecheck(peerRecord: record, localEntry: entry)
+            } else if entry.isLive, record.incarnation == entry.incarnation,
+                record.metadata.configurationDigest != entry.metadata.configurationDigest
+            {
+                memberTable.entries[slot].metadata.configurationDigest = record.metadata.configurationDigest
+                isClusterViewStale = true
             }
         case .suspect: handleSuspect(record, memberSlot: slot)
         case .dead: handleDead(record, memberSlot: slot, isStateTransfer: isStateTransfer)

@@ -73,6 +73,8 @@ extension GossipStateMachine {
         writer.writeDigest(digest, isResponse: false)
         writeCertificateDigest(&writer)
         piggybackUpdates(&writer)
+        // Restore the configuration digest at a member that got the record through release 0.6.0. This replaces padding.
+        if nameConflict == nil, localRecord.metadata.configurationDigest != nil { writer.writeMember(localRecord) }
         // Pad the request, since a response to an unknown address may not exceed the request's size. If another node
         // has taken this node's name, the response needs room for that node's member record.
         writer.pad(to: settings.maxUDPPayloadBytes)

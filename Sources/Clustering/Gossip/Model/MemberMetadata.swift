@@ -12,6 +12,8 @@ package struct MemberMetadata: Sendable, Hashable {
     package var isReady: Bool
     /// Whether the node is draining, in which case it runs no health checks and gets no share of new work.
     package var isDraining: Bool
+    /// The hash of the member's configuration; nil for release 0.6.0, which also drops it from the records it forwards.
+    package var configurationDigest: UInt64?
 
     package init(
         host: String,
