@@ -115,6 +115,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not applied its configuration file"
           description: "`apus status` shows the error. The node may fail to start with this file."
+      - alert: ApusConfigurationMismatch
+        expr: max by (pool) (apus_problems{kind="configuration_mismatch"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ if $labels.pool }}A backend of {{ $labels.pool }} has different limits{{ else }}Instances of one host differ{{ end }}"
+          description: "`apus status` names the nodes, and `apus diff` the keys. Correct the files, and run `apus reload`."
       - alert: ApusProblem
         # This rule covers the problems that no other does, including a backend that is down on only some nodes.
         expr: >-

@@ -48,10 +48,12 @@ struct ReportShapeTests {
     func members() throws {
         #expect(
             try text(MembersDocument(members: Fixtures.members))
-                == #"{"members":[{"address":"10.0.0.5:7946","age_seconds":0,"draining":false,"epoch":1700000000000,"#
+                == #"{"members":[{"address":"10.0.0.5:7946","age_seconds":0,"configuration":null,"#
+                + #""draining":false,"epoch":1700000000000,"#
                 + #""gone_seconds":null,"host":"host-1","in_flight":3,"instance":null,"name":"lb-1","protocol":2,"#
                 + #""ready":true,"requests_per_second":12.5,"self":true,"state":"alive","tcp_only":false,"version":"1.2.3","#
-                + #""zone":null},{"address":"[2001:db8::6]:7946","age_seconds":75.25,"draining":true,"#
+                + #""zone":null},{"address":"[2001:db8::6]:7946","age_seconds":75.25,"configuration":null,"#
+                + #""draining":true,"#
                 + #""epoch":1700000000001,"gone_seconds":null,"host":"host-2","in_flight":40,"instance":1,"#
                 + #""name":"lb-2-1","protocol":null,"ready":false,"requests_per_second":0,"self":false,"#
                 + #""state":"suspect","tcp_only":true,"version":"1.2.4","#

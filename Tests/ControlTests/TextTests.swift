@@ -139,11 +139,13 @@ struct TextTests {
 
     @Test("the members table marks the queried node with an asterisk")
     func members() {
+        var members = Fixtures.members
+        members[0].configuration = "A"
         #expect(
-            ReportFormatter.members(Fixtures.members) == [
-                "MEMBER  STATE               READY     ADDRESS             HOST    ZONE  VERSION  IN FLIGHT     AGE  PROTOCOL",
-                "lb-1 *  alive               yes       10.0.0.5:7946       host-1  -     1.2.3            3    0.0s         2",
-                "lb-2-1  suspect (TCP only)  draining  [2001:db8::6]:7946  host-2  a     1.2.4           40  1m 15s         -",
+            ReportFormatter.members(members) == [
+                "MEMBER  STATE               READY     ADDRESS             HOST    ZONE  VERSION  IN FLIGHT     AGE  PROTOCOL  CONFIG",
+                "lb-1 *  alive               yes       10.0.0.5:7946       host-1  -     1.2.3            3    0.0s         2  A",
+                "lb-2-1  suspect (TCP only)  draining  [2001:db8::6]:7946  host-2  a     1.2.4           40  1m 15s         -  unknown",
             ]
         )
     }

@@ -11,6 +11,7 @@ final class RunningCluster: Sendable {
     private let listener: String
     private let directory: PrivateDirectory
     private let nodes = Monitor<[RunningNode]>([])
+    private let files = Monitor<[String: String]>([:])
     private let seeds = Monitor<[String]>([])
 
     fileprivate init(pools: String, listener: String) throws {
@@ -47,6 +48,7 @@ final class RunningCluster: Sendable {
             cluster: {name: \(cluster), address: "127.0.0.1:0", \(join)gossip_interval: 20ms, \(keys)}
             \(pools ?? self.pools)
             """
+        self.files.update { $0[name] = "\n" + yaml }
         let node = try await RunningNode.start(try configuration("\n" + yaml), hosts: hosts)
         self.nodes.update { $0.append(node) }
         if waitsUntilReady { try await node.untilReady() }
@@ -54,6 +56,9 @@ final class RunningCluster: Sendable {
         if let own { self.seeds.update { $0.append(own.address) } }
         return node
     }
+
+    /// The configuration with which a node was started.
+    func file(of name: String) -> String { self.files.now[name] ?? "" }
 
     /// The Unix socket of a node's admin API, which accepts all commands.
     func adminSocket(of name: String) -> Endpoint { .unix("\(self.directory.path)/\(name).sock") }

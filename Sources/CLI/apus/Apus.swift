@@ -26,7 +26,8 @@ struct Apus: AsyncParsableCommand {
             CommandGroup(
                 name: "Configuration",
                 subcommands: [
-                    CheckCommand.self, ExplainCommand.self, ReloadCommand.self, RolloutCommand.self, ImportCommand.self,
+                    CheckCommand.self, ExplainCommand.self, ReloadCommand.self, DiffCommand.self, RolloutCommand.self,
+                    ImportCommand.self,
                 ]
             ),
             CommandGroup(

@@ -62,7 +62,8 @@ extension Configuration {
     ) throws(ConfigurationErrors) -> Configuration {
         let report = ValidationReport(file: file, host: host)
         var inclusion = IncludeResolver(report: report, environment: environment)
-        let configuration = inclusion.mergedTree(of: bytes, atPath: file, rollout: shared).flatMap { root in
+        let root: ConfigurationTree? = inclusion.mergedTree(of: bytes, atPath: file, rollout: shared)
+        let configuration = root.flatMap { root in
             report.trackSecrets(in: root)
             return Configuration.read(
                 ConfigurationValue(value: root.value, location: root.location, keyPath: "", report: report)
@@ -73,11 +74,13 @@ extension Configuration {
         var reported: Set<String> = []
         for warning in report.warnings where reported.insert(warning.description).inserted { warn(warning) }
         if let errors { throw errors }
-        guard var configuration else {
+        guard var configuration, let root else {
             preconditionFailure("configuration parsing failed without reporting an error")
         }
         configuration.secrets = report.secretTracker.secrets
         configuration.upgradeSteps = report.upgradeSteps
+        configuration.comparableSettings =
+            ComparableSettingsBuilder.build(root, pools: configuration.staticPools, secrets: report.secretTracker)
         return configuration
     }
 }

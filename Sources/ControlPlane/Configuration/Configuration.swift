@@ -46,6 +46,8 @@ package struct Configuration: Sendable, Equatable {
     package var secrets: Secrets = Secrets()
     /// The settings that now reject traffic which the previous release served; listed only during an upgrade.
     package var upgradeSteps: [ConfigurationError] = []
+    /// The settings that are compared between members.
+    package var comparableSettings: ComparableSettings = ComparableSettings()
 
     /// The pools of the configuration file; only these may reference files and URLs or serve TCP and UDP listeners.
     package var staticPools: [Pool] { Array(pools.prefix { $0.origin == nil }) }

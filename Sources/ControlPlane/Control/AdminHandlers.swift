@@ -85,6 +85,8 @@ package struct AdminHandlers: Sendable {
     package var rolloutCommandHandler: (any RolloutCommandHandler)?
     /// Explains how the node would handle a request, or throws `InvalidDryRunQueryError`.
     package var explainRequest: (@Sendable (RequestDryRunQuery) async throws -> RequestDryRunReport)?
+    /// Compares the configurations of all members.
+    package var compareConfigurations: @Sendable () async -> ConfigurationDiff = { ConfigurationDiff() }
     /// Purges cached responses on all members, and waits for their confirmations.
     package var purge: (@Sendable ([PurgeKey]) async -> PurgeReport)?
 

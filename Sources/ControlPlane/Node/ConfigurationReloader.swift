@@ -71,6 +71,9 @@ final class ConfigurationReloader: Sendable {
     /// The active configuration, merged with all dynamic sources.
     var effectiveConfiguration: Configuration { self.activeConfiguration.withLockedValue { $0.effectiveConfiguration } }
 
+    /// The active configuration in the form that members compare.
+    var summary: ConfigurationSummary { self.activeConfiguration.withLockedValue { $0.summary } }
+
     /// All configuration errors from dynamic sources (Docker and Kubernetes).
     var allDynamicSourceErrors: [DynamicConfigDiagnostic] {
         self.activeConfiguration.withLockedValue { $0.dynamicSourceErrors }

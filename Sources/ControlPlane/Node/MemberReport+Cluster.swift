@@ -2,9 +2,26 @@ import Cluster
 import Control
 import Gossip
 
+extension ClusterReport {
+    /// The members in their admin API form.
+    var memberReports: [MemberReport] {
+        var digests: [String: UInt64] = [:]
+        for member in self.members where member.state == .alive || member.state == .suspect {
+            digests[member.identity.name] = member.metadata.configurationDigest
+        }
+        let names: [UInt64: String] = Dictionary(ConfigurationGroup.groups(of: digests).map { ($0.digest, $0.name) }) {
+            $1
+        }
+        return self.members.map { member in
+            var report: MemberReport = MemberReport(member)
+            report.configuration = digests[member.identity.name].flatMap { names[$0] }
+            return report
+        }
+    }
+}
+
 extension MemberReport {
-    /// Converts a member to its admin API form.
-    init(_ member: ClusterReport.Member) {
+    fileprivate init(_ member: ClusterReport.Member) {
         self.init(
             name: member.identity.name,
             state: State(rawValue: member.state.name) ?? .dead,

@@ -5,6 +5,8 @@ struct MergedConfiguration: Sendable {
     /// The configuration from the configuration file, without Docker or Kubernetes fragments.
     private(set) var fileConfiguration: Configuration
     private(set) var effectiveConfiguration: Configuration
+    /// The summary of ``fileConfiguration``.
+    private(set) var summary: ConfigurationSummary
     /// The configuration errors in container labels and Kubernetes objects.
     private(set) var dynamicSourceErrors: [DynamicConfigDiagnostic] = []
     /// The configuration from containers, or nil until the engine has responded.
@@ -20,6 +22,7 @@ struct MergedConfiguration: Sendable {
         (self.fileConfiguration, self.effectiveConfiguration, self.containerState, self.dockerSource) = (
             file, file, containers, file.docker
         )
+        self.summary = ConfigurationSummary(file)
         self.merger = ConfigFragmentMerger(host: file.cluster == nil ? nil : file.node.host ?? Node.hostName())
         self.merge()
     }
@@ -29,7 +32,7 @@ struct MergedConfiguration: Sendable {
     /// The configuration from container labels is ignored if the new file names a different Docker engine.
     func with(fileConfiguration: Configuration) -> Self {
         var next = self
-        next.fileConfiguration = fileConfiguration
+        (next.fileConfiguration, next.summary) = (fileConfiguration, ConfigurationSummary(fileConfiguration))
         next.merge()
         return next
     }

@@ -45,7 +45,7 @@ extension Node {
             backends: { pool, name in await proxy.report(ofBackend: name, inPool: pool) },
             configurationSourceErrors: { sampler.dynamicSourceErrors.withLockedValue { $0 } },
             members: {
-                if let cluster { return await cluster.report().members.map { MemberReport($0) } }
+                if let cluster { return await cluster.report().memberReports }
                 return [localNode.standaloneMember(await proxy.inFlightCount())]
             },
             clusterOverview: { await sampler.overview($0, at: localNode)?.addingSources(of: discovery) },
@@ -160,7 +160,7 @@ extension MemberReport {
     fileprivate static func standalone(name: String, instanceNumber: Int?, readiness: NodeReadiness, inFlightCount: Int)
         -> MemberReport
     {
-        MemberReport(
+        var report: MemberReport = MemberReport(
             name: name,
             state: .alive,
             address: "",
@@ -174,6 +174,8 @@ extension MemberReport {
             secondsSinceLastReport: 0,
             isLocal: true
         )
+        report.configuration = ConfigurationGroup.name(at: 0)
+        return report
     }
 }
 

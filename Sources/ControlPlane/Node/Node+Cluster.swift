@@ -148,10 +148,13 @@ extension Node {
     }
 
     /// Creates the service that publishes the node's readiness to the cluster.
-    static func readinessPublisher(_ context: ClusterContext, _ cluster: ClusterService, _ readiness: NodeReadiness)
-        -> any Service
-    {
-        ReadinessPublisher(cluster: cluster, readiness: readiness, metadata: self.memberMetadata(context))
+    static func readinessPublisher(_ context: ClusterContext, _ components: NodeComponents) -> any Service {
+        ReadinessPublisher(
+            cluster: components.cluster,
+            readiness: components.readiness,
+            reloader: components.reloader,
+            metadata: self.memberMetadata(context)
+        )
     }
 
     /// The metadata that the node advertises before it is ready.

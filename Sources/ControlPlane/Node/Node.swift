@@ -87,7 +87,6 @@ package final class Node: Sendable {
         self.cluster =
             try Self.makeCluster(part, proxy, discovery, readiness, observer, certificates, cleanup, on: controlLoop)
         let cluster = configuration.cluster == nil ? nil : self.cluster
-        self.clusterServices = cluster.map { [$0, Self.readinessPublisher(part, $0, readiness)] } ?? []
         let operators = try AdminServerFactory(configuration, instance: instance)
         self.reloader = ConfigurationReloader(
             of: proxy,
@@ -112,6 +111,7 @@ package final class Node: Sendable {
             cluster: self.cluster,
             certificates: self.certificates
         )
+        self.clusterServices = cluster.map { [$0, Self.readinessPublisher(part, parts)] } ?? []
         self.auxiliaryClusterServices = AuxiliaryClusterServices(part, parts, lists: lists)
         let host = SameHostInstanceCoordinator(part, proxy: proxy, readiness: readiness, sockets: inherited)
         (self.hostCoordinator, self.backendOverrideCleanup, self.directory) = (host, cleanup, directory)

@@ -5,6 +5,7 @@ import Control
 import Kubernetes
 import NIOConcurrencyHelpers
 import Proxy
+import Statistics
 
 /// Tracks the node's readiness and liveness.
 final class NodeReadiness: Sendable {
@@ -56,6 +57,8 @@ final class NodeReadiness: Sendable {
     private let state = NIOLockedValueBox(State())
     /// The finding of the ``RevisionMonitor``, which is reported but does not affect readiness.
     let revisionProblem: NIOLockedValueBox<String?> = NIOLockedValueBox(nil)
+    /// The findings of the ``MismatchMonitor``, which do not affect readiness either.
+    let configurationMismatches: NIOLockedValueBox<[NodeProblem]> = NIOLockedValueBox([])
     /// The names whose ACME order is overdue, which does not affect readiness either.
     let overdueCertificates: NIOLockedValueBox<[String]> = NIOLockedValueBox([])
     /// The state of the on-demand certificates, which does not affect readiness either.

@@ -4,13 +4,14 @@ import Control
 import Gossip
 import ServiceLifecycle
 
-/// Publishes changes in the node's readiness and drain state to the cluster.
+/// Publishes changes in the node's readiness, drain state and configuration digest to the cluster.
 struct ReadinessPublisher: Service {
-    /// How often the node's readiness and drain state are checked for changes.
+    /// How often the node's state is checked for changes.
     private static let pollInterval = Duration.milliseconds(100)
 
     let cluster: ClusterService
     let readiness: NodeReadiness
+    let reloader: ConfigurationReloader
     let metadata: MemberMetadata
 
     func run() async throws {
@@ -31,6 +32,7 @@ struct ReadinessPublisher: Service {
         var metadata: MemberMetadata = self.metadata
         metadata.isReady = self.readiness.report.ready
         metadata.isDraining = self.readiness.isDraining
+        metadata.configurationDigest = self.reloader.summary.digest
         return metadata
     }
 }

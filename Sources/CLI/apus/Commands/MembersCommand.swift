@@ -26,9 +26,10 @@ struct MembersCommand: ParsableCommand {
         if json {
             Console.write(String(decoding: try admin.withClient { try $0.get("/v1/members") }, as: UTF8.self))
         } else {
-            for line in ReportFormatter.members(try admin.withClient { try $0.members() }) {
-                Console.print(line)
-            }
+            let members: [MemberReport] = try admin.withClient { try $0.members() }
+            for line in ReportFormatter.members(members) { Console.print(line) }
+            let count: Int = Set(members.compactMap(\.configuration)).count
+            if count > 1 { Console.printError("apus: members run \(count) different configurations; see apus diff") }
             let cluster = try admin.withClient { try $0.status() }.cluster
             warn(of: (cluster?.missingSeeds ?? []) + (cluster?.partlyUnreachableMembers ?? []))
         }

@@ -73,7 +73,7 @@ struct SecretTracker {
         return secrets.redact(Secrets(forms).redact(message))
     }
 
-    private static func mayHoldSecret(_ keys: [String]) -> Bool {
+    static func mayHoldSecret(_ keys: [String]) -> Bool {
         // A scalar in place of a map's entries is the path of a file.
         if keys.first == "maps" { return keys.count > 3 || keys.last == "default" || keys.last == "key" }
         let hasName: Bool = keys.first == "listeners" || keys.first == "pools"

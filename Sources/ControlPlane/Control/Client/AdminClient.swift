@@ -166,6 +166,12 @@ package struct AdminClient: Sendable {
         return (json, try decode(ConnectivityReport.self, from: json))
     }
 
+    /// Compares the members' configurations, and returns the response both raw and decoded.
+    package func diff() throws(AdminClientError) -> (json: [UInt8], report: ConfigurationDiff) {
+        let json: [UInt8] = try get("/v1/diff")
+        return (json, try decode(ConfigurationDiff.self, from: json))
+    }
+
     package enum ReloadResponse: Sendable, Equatable {
         /// The configuration was applied.
         ///

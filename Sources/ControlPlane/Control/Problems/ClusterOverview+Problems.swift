@@ -14,7 +14,7 @@ extension ClusterOverview {
         found += report.pools.compactMap { $0.healthProblem(isNoNodeReady: isNoNodeReady) }
         found += report.pools.compactMap(\.activeBackendProblem)
         if cluster != nil { found += report.pools.compactMap(\.spareHostProblem) }
-        found += backendListProblems
+        found += backendListProblems + mismatchProblems
         found += members.compactMap { member in
             condition(of: member, ignoresReadiness: isNoNodeReady).map { warning($0.kind, for: member.name, $0.text) }
         }
@@ -43,7 +43,8 @@ extension ClusterOverview {
 
     private var nodeProblems: [ClusterProblem] {
         report.problems.compactMap { (problem: NodeProblem) -> ClusterProblem? in
-            guard problem.kind != ClusterProblem.Kind.backendList.rawValue else { return nil }
+            let kind: ClusterProblem.Kind? = ClusterProblem.Kind(rawValue: problem.kind)
+            guard kind != .backendList, kind != .configurationMismatch else { return nil }
             let pool: PoolReport? = problem.pool.flatMap { name in report.pools.first { $0.name == name } }
             var parts: [Part] = [Part(problem.member, subject: "nodes"), " \(problem.text)"]
             let isBackendFailure: Bool = problem.kind == ClusterProblem.Kind.requestsFailing.rawValue
@@ -72,6 +73,18 @@ extension ClusterOverview {
                 parts += [" (at ", Part(names, subject: "nodes"), ")"]
             }
             return ClusterProblem(problem, parts)
+        }
+    }
+
+    /// Lists each mismatch between configurations once, although every member reports it.
+    private var mismatchProblems: [ClusterProblem] {
+        var listed: Set<String> = []
+        return report.problems.compactMap { (problem: NodeProblem) -> ClusterProblem? in
+            guard problem.kind == ClusterProblem.Kind.configurationMismatch.rawValue,
+                listed.insert(problem.pool ?? problem.text).inserted
+            else { return nil }
+            guard let pool = problem.pool else { return ClusterProblem(problem, ["\(problem.text)"]) }
+            return ClusterProblem(problem, [Part(pool, subject: "pools", pool), " \(problem.text)"])
         }
     }
 

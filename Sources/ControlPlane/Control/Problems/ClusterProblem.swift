@@ -22,6 +22,7 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         case backendList = "backend_list"
         case reload = "reload"
         case revision = "revision"
+        case configurationMismatch = "configuration_mismatch"
         case memberLost = "member_lost"
         case memberBlocked = "member_blocked"
         case crashed = "crashed"

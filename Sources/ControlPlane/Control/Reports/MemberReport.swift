@@ -31,6 +31,8 @@ package struct MemberReport: Sendable, Equatable, JSONFieldCodable {
     package var isReachableOnlyOverTCP = false
     /// The member's gossip protocol version, or nil until it has reported one.
     package var gossipProtocolVersion: Int?
+    /// A letter that is the same for members with the same configuration; nil if unknown, or if the member is not live.
+    package var configuration: String?
     /// Whether this is the responding node.
     package var isLocal = false
 
@@ -101,6 +103,7 @@ package struct MemberReport: Sendable, Equatable, JSONFieldCodable {
         try json.nullableField("gone_seconds", &secondsSinceDeparture)
         try json.field("tcp_only", &isReachableOnlyOverTCP)
         try json.nullableField("protocol", &gossipProtocolVersion)
+        try json.nullableField("configuration", &configuration)
         try json.field("self", &isLocal)
     }
 }

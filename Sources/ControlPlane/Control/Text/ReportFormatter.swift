@@ -52,13 +52,13 @@ package enum ReportFormatter {
     package static func members(_ members: [MemberReport]) -> [String] {
         var table = TextTable([
             ("MEMBER", .left), ("STATE", .left), ("READY", .left), ("ADDRESS", .left), ("HOST", .left), ("ZONE", .left),
-            ("VERSION", .left), ("IN FLIGHT", .right), ("AGE", .right), ("PROTOCOL", .right),
+            ("VERSION", .left), ("IN FLIGHT", .right), ("AGE", .right), ("PROTOCOL", .right), ("CONFIG", .left),
         ])
         for member in members {
             table.add([
                 nameLabel(of: member), stateLabel(of: member), readinessLabel(of: member), member.address, member.host,
                 member.zone ?? "-", member.version, "\(member.inFlight)", lastReportAge(of: member),
-                member.gossipProtocolVersion.map { "\($0)" } ?? "-",
+                member.gossipProtocolVersion.map { "\($0)" } ?? "-", configurationLabel(of: member),
             ])
         }
         return table.lines

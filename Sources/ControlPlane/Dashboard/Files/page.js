@@ -84,7 +84,10 @@ function showSummary() {
   const living = members.filter(({ state }) => state === "alive" || state === "suspect").length;
   const whole = `${count(living, "node", "nodes")}, ${count(pools.length, "pool", "pools")}, ${count(backends, "backend", "backends")}`;
   const isBad = found.some(({ isBad }) => isBad);
-  setText(byId("headline"), found.length ? `${count(found.length, "issue needs", "issues need")} attention` : `All is well: ${whole}`);
+  const configurations = new Set(members.map(({ configuration }) => configuration).filter(Boolean)).size;
+  const differ = configurations > 1 ? `; nodes run ${configurations} different configurations (see apus diff)` : "";
+  const calm = differ ? whole : `All is well: ${whole}`;
+  setText(byId("headline"), (found.length ? `${count(found.length, "issue needs", "issues need")} attention` : calm) + differ);
   byId("headline").dataset.state = isBad ? "down" : found.length ? "partly" : "up";
   showNotices(byId("notices"), found, NOTICES_MAX);
   document.title = `${found.length ? `(${found.length}) ` : ""}${clusterName() && `${clusterName()} – `}Apus`;

@@ -18,6 +18,7 @@ extension NodeProblem {
         if let text = readiness.revisionProblem.withLockedValue({ $0 }) {
             problems.append(NodeProblem(.warning, .revision, text))
         }
+        problems += readiness.configurationMismatches.withLockedValue { $0 }
         let overdue: [String] = readiness.overdueCertificates.withLockedValue { $0 }
         if let first = overdue.first {
             let names: String = overdue.count > 1 ? "\(first) and \(overdue.count - 1) more" : first

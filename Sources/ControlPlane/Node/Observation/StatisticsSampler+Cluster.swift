@@ -28,8 +28,7 @@ extension StatisticsSampler {
         overview.snapshotUnixSeconds = Double(WallClock.unixMilliseconds) / 1_000
         overview.selectedMember = query.member
         overview.cluster = cluster.map { ClusterStatus($0) }
-        overview.members =
-            cluster?.members.map { MemberReport($0) } ?? [node.standaloneMember(Int(local.traffic.inFlight))]
+        overview.members = cluster?.memberReports ?? [node.standaloneMember(Int(local.traffic.inFlight))]
         if let member = query.member, !overview.members.contains(where: { $0.name == member }) { return nil }
         let others = await round
         overview.unresponsiveMembers = others.unresponsive
@@ -56,7 +55,7 @@ extension StatisticsSampler {
         overview.report = self.currentReport
         overview.snapshotUnixSeconds = Double(WallClock.unixMilliseconds) / 1_000
         overview.cluster = cluster.map { ClusterStatus($0) }
-        overview.members = cluster?.members.map { MemberReport($0) } ?? [node.standaloneMember(0)]
+        overview.members = cluster?.memberReports ?? [node.standaloneMember(0)]
         return overview
     }
 

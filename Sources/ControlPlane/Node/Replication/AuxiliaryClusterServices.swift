@@ -5,7 +5,7 @@ import Rollouts
 import ServiceLifecycle
 
 /// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions, rollouts, active
-/// backends, sticky keys, purges and moving client connections between hosts.
+/// backends, sticky keys, purges, comparing configurations and moving client connections between hosts.
 struct AuxiliaryClusterServices: Sendable {
     private let rpc: MemberRPC
     private let proxy: ProxyServer
@@ -18,6 +18,7 @@ struct AuxiliaryClusterServices: Sendable {
     private let purges: PurgeService
     private let startupSyncBarrier: StartupStateSyncBarrier
     private let rolloutService: RolloutService
+    private let comparer: ConfigurationComparer
     private let drainAndRebalancingServices: [any Service]
 
     init(_ part: Node.ClusterContext, _ parts: NodeComponents, lists: AddressListDownloader) {
@@ -30,6 +31,7 @@ struct AuxiliaryClusterServices: Sendable {
             rpc: part.rpc,
             logger: part.logger
         )
+        self.comparer = ConfigurationComparer(rpc: part.rpc, parts, rollouts: self.rolloutService)
         (self.rpc, self.proxy, self.purges) = (part.rpc, proxy, parts.purges)
         self.drainAndRebalancingServices = [
             ClientConnectionDrainService(components: parts), ConnectionRebalancingService(part, parts),
@@ -65,7 +67,8 @@ struct AuxiliaryClusterServices: Sendable {
 
     var services: [any Service] {
         [self.banService, self.requestInspection, self.oidcSessions, self.startupSyncBarrier, self.rolloutService]
-            + [self.singleActive, self.stickyKeys, self.domains, self.purges] + self.drainAndRebalancingServices
+            + [self.singleActive, self.stickyKeys, self.domains, self.purges, self.comparer]
+            + self.drainAndRebalancingServices
     }
 
     func shutDown() { self.rpc.shutDown() }
@@ -77,6 +80,7 @@ struct AuxiliaryClusterServices: Sendable {
         extended.requestInspector = self.requestInspection
         extended.rolloutCommandHandler = self.rolloutService
         extended.explainRequest = { try await self.proxy.explain($0) }
+        extended.compareConfigurations = { await self.comparer.diff() }
         extended.status = {
             var status: StatusReport = await adminHandlers.status()
             status.activeBackends = self.singleActive.reports

@@ -130,6 +130,8 @@ final class RolloutService: Service {
 
     var isCatchingUp: Bool { self.agent.isCatchingUp }
 
+    var isRolloutRunning: Bool { self.history.runningRollout != nil }
+
     /// Maps each live node that can receive rollouts to its host.
     private var hostsByLiveNode: [String: String] {
         let able = Set(self.rpc.membersWithEncryptedRPC)
