@@ -100,6 +100,8 @@ pools:
   table: {<<: *pair, sticky: {table: {key: "$${query:key}", ttl: $sticky}}}
   unavailable: {<<: *pair, health_check: *check, passive_health: {window: 0s}}
   expiring: *pair
+  # No route uses this pool. Its limit differs between the nodes in every other turn.
+  limited: {backends: [{address: "192.0.2.9:80", max_connections: $limit}]}
   writer:
     single_active: {failback: true}
     health_check: *check

@@ -6,7 +6,8 @@
 #
 # It sees these timers fire: the expiry of overrides, bans, sticky table keys and OIDC sessions; token refreshes; idle timeouts of tunnels
 # and TCP connections; blocklist and JWKS refreshes; ACME renewals, retries and renewal information; daily warnings about a certificate
-# that expires; the removal of departed members after a day; and the renewals, denials and removal of on-demand names.
+# that expires; the removal of departed members after a day; the grace period of differing limits; and the renewals, denials and
+# removal of on-demand names.
 #
 # It cannot reach:
 #   - Timers longer than the run: tombstones of overrides and the split cookie (a year), saturated uptimes (49.7 days), and the removal

@@ -7,7 +7,7 @@ from common import TIMEOUT, address, finish, replace_file, run, until
 from logins import get
 from nodes import Guest
 
-REPORTS = ["status", "pools", "members", "cluster", "cluster/history", "cluster/events", "top", "bans", "certificates", "decisions"]
+REPORTS = ["status", "pools", "members", "cluster", "cluster/history", "cluster/events", "top", "bans", "certificates", "decisions", "diff"]
 
 
 def change_overrides(deployment, turn):

@@ -35,7 +35,7 @@ class Node:
                 "log_format": "combined",
                 "keepalive": "4s",
             }
-        settings.update(self.timers, name=self.name, host=self.host, home=self.home, work=self.work)
+        settings.update(self.timers, name=self.name, host=self.host, home=self.home, work=self.work, limit=2 if is_extended else 1)
         replace_file(self.home / "apus.yaml", TEMPLATE.substitute(settings, rollout=self.has_rollout, notice=1 + TIMEOUT_FACTOR))
 
     def start(self):

@@ -19,7 +19,7 @@ from common import DAY, HOUR, until
 from deployment import Deployment
 from services import ISSUED_NAME
 from shutdown import drain_and_stop
-from timers import TIMERS, finish_renewal, has_valid_certificate, member_removal
+from timers import TIMERS, finish_renewal, has_mismatch, has_valid_certificate, member_removal
 from warm_up import warm_up
 
 
@@ -153,6 +153,7 @@ class Aging(Run):
         for _ in range(DAY // self.STEP):
             self.step()
         self.wait_for_timers()
+        self.tally.count("days with different or equal limits", until, "the verdict", lambda: has_mismatch(node) == (turn % 2 == 1))
         self.tally.count("days without an overdue renewal", finish_renewal, deployment)
 
     def step(self):

@@ -80,6 +80,10 @@ def member_removal(deployment, node):
     return lambda: all(len(each.members()) == len(deployment.nodes) for each in deployment.nodes)
 
 
+def has_mismatch(node):
+    return node.metric('apus_problems{kind="configuration_mismatch"') > 0
+
+
 # The timers that the configuration can shorten for the real clock.
 TIMERS = {
     "overrides that expired": override_expiry,

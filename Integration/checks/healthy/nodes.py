@@ -72,10 +72,14 @@ def shared_file(replica_ports):
     return write("shared/site.yaml", {"listeners": listeners, "pools": pools})
 
 
-def start_node(node):
+def limited(backend, limit):
+    return {"backends": [{"name": "app", "address": backend, "max_connections": limit}]}
+
+
+def host_file(node, limit=10, algorithm="round_robin"):
+    """Writes a host's own file. No route uses its pools, so their addresses are never contacted."""
     host = address(node)
-    os.makedirs(f"state-{node}", exist_ok=True)
-    path = write(f"{node}.yaml", {
+    return write(f"{node}.yaml", {
         "node": {"name": f"lb-{node}", "host": f"host-{node}", "threads": 1, "state_directory": f"{WORK}/state-{node}"},
         "cluster": {"address": f"{host}:7946", "join": [f"{address(seed)}:7946" for seed in (1, 2, 3)], "key_file": f"{WORK}/cluster.key"},
         "admin": {"address": [f"unix:{WORK}/{node}.sock", f"{host}:9901"]},
@@ -85,9 +89,23 @@ def start_node(node):
         "certificates": {"acme_server": {"url": f"https://127.0.0.1:{PORTS['acme']}/dir", "ca": f"{WORK}/site.crt"}},
         "kubernetes": {"listener": "ingress", "server": f"https://127.0.0.1:{PORTS['kubernetes']}", "ca": f"{WORK}/site.crt",
                        "token_file": write("token", "secret")},
-        "listeners": {"ingress": {"address": f"{host}:{INGRESS_PORT}"}},
+        "listeners": {"ingress": {"address": f"${{env:APUS_SHARED_ADDRESS}}:{INGRESS_PORT}"}},
+        "pools": {
+            "regional": limited(f"192.0.2.{node}:80", 10 * node),
+            "sidecar": limited(backends(STOPPED_PORT)[0], node),
+            "central": limited("192.0.2.100:80", limit) | {"algorithm": algorithm},
+        },
     })
-    PROCESSES[node] = start(f"node-{node}", APUS, "run", "--config", path, env=os.environ | {"APUS_SHARED_ADDRESS": host})
+
+
+def start_process(node, listen_address, *options):
+    os.makedirs(f"state-{node}", exist_ok=True)
+    return start(f"node-{node}", APUS, "run", "--config", host_file(node), *options,
+                 env=os.environ | {"APUS_SHARED_ADDRESS": listen_address})
+
+
+def start_node(node, *options):
+    PROCESSES[node] = start_process(node, address(node), *options)
 
 
 def wait_until_ready(count):

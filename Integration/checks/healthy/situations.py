@@ -110,6 +110,36 @@ def check_operations(watcher):
     watcher.expect_calm("after a rollout, reloads, log rotation, a scale-out, a rolling restart and a scale-in", 10)
 
 
+def check_differences(watcher):
+    """Changes a limit host by host and instance by instance, and then forgets an instance."""
+    nodes.start_node(4, "--instance", 1)
+    second = nodes.start_process(4, address(5), "--instance", 2)
+    nodes.wait_until_ready(5)
+    wanted = ["pools.regional.backends[app]", "pools.regional.backends[app].max_connections"]
+
+    def keys():
+        return [one["key"] for one in nodes.read(f"http://{address(1)}:9901/v1/diff")["differences"]]
+
+    with suppress(TimeoutError):
+        wait_for("the differences", lambda: keys() == wanted, 20)
+    expect("only each region's own backend differs", keys() == wanted, keys())
+    for node in (4, 1, 2, 3):
+        nodes.host_file(node, limit=20)
+        apus(node, "reload")
+        if node == 4:
+            watcher.expect_calm("with regional backends, while one instance has a new limit", LASTING_SECONDS + 7)
+            apus("4-2", "reload")
+    watcher.expect_calm("after a rolling change", 5)
+    nodes.host_file(4, limit=20, algorithm="random")
+    apus(4, "reload")
+    findings = {"warning configuration_mismatch", "warning ApusConfigurationMismatch"}
+    with suppress(TimeoutError):
+        wait_for("a mismatch", lambda: findings <= set(watcher.since))
+    expect("an instance that misses a reload is a problem and an alert", findings <= set(watcher.since), list(watcher.since))
+    stop(second)
+    nodes.stop_node(4)
+
+
 def check_outages(watcher, processes):
     """Shows that the same setup does report real outages."""
     stop(processes["memcached"])
@@ -136,6 +166,7 @@ def main():
     watcher = Watcher()
     check_workloads(watcher, processes)
     check_operations(watcher)
+    check_differences(watcher)
     check_outages(watcher, processes)
 
 
