@@ -116,6 +116,7 @@ def check_drain(check):
     browser.click(f"{ROW} return row.querySelector('.act button')", backend)
     value, _ = browser.until('return document.querySelector("dialog[open] .what")?.innerText')
     check.expect(f"a drain says what it does before: {value!r}", value and "no new traffic on all 3 nodes" in value)
+    check.expect("and does not count the backup", value and "2 other backends" in value)
     browser.picture(f"{check.pictures}/drain-wide-light.png")
     browser.click('return document.querySelector("dialog .primary")')
     check.shows("it is shown", f"{ROW} return row.dataset.state === 'draining'", backend)

@@ -24,8 +24,12 @@ export const MEASURES = {
   },
 };
 
-/** The other backends of a pool that take requests. */
-const others = (pool, backend) => (pool.backends ?? []).filter((other) => other.name !== backend.name && other.state === "up" && other.weight > 0);
+/** The other backends of a pool that would take a backend's requests; backups count only if no other is left. */
+function others(pool, backend) {
+  const usable = (pool.backends ?? []).filter((other) => other.name !== backend.name && other.state === "up" && other.weight > 0);
+  const active = usable.filter((other) => other.idle_reason !== "backup");
+  return active.length ? active : usable;
+}
 
 /** The consequences of draining a backend, as sentences; the first one is red if requests would fail. */
 export function whatDrainingDoes(pool, backend, nodes) {
