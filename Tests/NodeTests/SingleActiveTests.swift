@@ -115,9 +115,10 @@ struct SingleActiveTests {
                 waitsUntilReady: false
             )
             try await two.until(lost, is: 1)
-            #expect(try await two.admin("/v1/pools").text.contains("only 1 of 2 hosts and 1 of 3 servers respond"))
+            #expect(try await two.admin("/v1/pools").text.contains("only 0 of 1 hosts and 1 of 3 servers respond"))
             #expect((try? two.client().line()) == nil)
-            _ = try await two.put("/v1/pools/main/backends/c", #"{"drain": true}"#)
+            // This host has left, so it has no vote and needs all servers that are not drained.
+            for name in ["b", "c"] { _ = try await two.put("/v1/pools/main/backends/\(name)", #"{"drain": true}"#) }
             try await two.until(lost, is: 0)
             try await two.until(metric("a", "initial"), is: 1)
             #expect(try two.client().line() == "a")

@@ -58,10 +58,11 @@ struct ActiveRoster: Sendable {
         let known: Set<String> = Set(view.hosts.values)
         let present: Set<String> = Set(view.others.map(\.host)).intersection(known).union([view.host])
         let oldest: ActiveView.Other? = view.others.first { $0.member < view.local && !$0.entry.hosts.names.isEmpty }
-        if let hosts = oldest?.entry.hosts {
-            (names, outdated, size) = (Set(hosts.names), Set(hosts.outdated), hosts.size)
+        // Of two returning members, either may have left later, and so know of hosts that were added meanwhile.
+        if let entry = oldest?.entry {
+            names = Set(entry.hosts.names).union(isReturning && entry.isReturning ? names : [])
+            (outdated, size) = (Set(entry.hosts.outdated), entry.hosts.size)
         }
-        // A member that left later may know of hosts that were added meanwhile.
         if isReturning { names.formUnion(view.others.flatMap(\.entry.hosts.names)) }
         names.formUnion(present)
         size = max(size, Set(view.others.filter(\.isResponding).map(\.host) + [view.host]).count)
