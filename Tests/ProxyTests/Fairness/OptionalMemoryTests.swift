@@ -53,11 +53,12 @@ import Testing
         }
     }
 
-    @Test(arguments: [40, 82]) func without_room_uploads_stream_and_responses_stay_uncompressed(percent: Int) throws {
+    @Test(arguments: [40, 82]) func without_room_no_upload_streams_and_nothing_is_compressed(percent: Int) throws {
         try TwoSites.run(pools: ", request_buffering: true") { sites, harness in
             _ = SimulatedMemory(harness, mebibytes: 8, percent: percent)
             _ = try sites.request(method: "POST", rest: "Content-Length: 900000\r\n\r\n" + TwoSites.body(kibibytes: 99))
-            #expect(harness.inFlight == [percent < 80 ? 0 : 1])
+            harness.awaitDisk()
+            #expect(harness.inFlight == [0])
             let scheduler = harness.worker.filterResources.compressionScheduler
             let kind = CompressionScheduler.EncoderKind(coding: .gzip, level: 4, isLowMemory: false)
             let compresses = scheduler.reserveEncoderMemory(kind, pool: "a")

@@ -72,7 +72,9 @@ import Testing
 
     @Test(arguments: kinds) func a_session_that_moves_waits_for_any_backend(kind: String) throws {
         let site = try Site(kind)
-        let clients = [try site.send(), try site.send()]
+        var clients = [try site.send()]
+        site.node.harness.advanceTime(.milliseconds(300))
+        clients.append(try site.send())
         site.node.harness.advanceTime(.milliseconds(1_100))
         #expect(site.node.pendingPorts == [site.other])
         let backend = try #require(try site.node.harness.accept())
