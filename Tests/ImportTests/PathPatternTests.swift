@@ -33,8 +33,10 @@ import Testing
             )
         }
         let zone = "limit_req_zone $binary_remote_addr zone=z:1m rate=1r/s;"
-        let limited = "\(zone) server { location ~ [.]php$ { limit_req zone=z; proxy_pass http://a; } }"
-        #expect(try lines(nginx(limited)) == [1])
+        let limited = "location ~ [.]php$ { limit_req zone=z; proxy_pass http://a; }"
+        #expect(try lines(nginx("\(zone) server { \(limited) location / { proxy_pass http://a; } }")) == [1])
+        // The limit of the only location moves to the listener, where it applies to every path.
+        #expect(try lines(nginx("\(zone) server { \(limited) }")) == [])
         #expect(try lines(site("http-request deny if { path_end .php }")) == [])
         #expect(try lines(site("use_backend other if { path_end .php }")) == [])
         #expect(try lines(nginx("server {\nlocation ~ [.]php$ { deny all; }\n}")) == [])
