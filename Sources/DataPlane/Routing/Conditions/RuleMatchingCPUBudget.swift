@@ -46,6 +46,9 @@ package final class RuleMatchingCPUBudget {
         self.isRouteMatchAborted = false
     }
 
+    /// Resets the CPU budget to `factor` times its usual size.
+    func reset(multipliedBy factor: Int) { self.reset(usedNanoseconds: Int64(1 - factor) * Self.maxCPUNanoseconds) }
+
     /// The CPU nanoseconds used so far.
     ///
     /// Work before the first clock check is not measured.
