@@ -45,11 +45,14 @@ download_size() {
     docker save "$1" | gzip --fast | wc --bytes
 }
 
-# Writes the published example, changed to use an ephemeral port and a backend image that needs no registry.
+# Writes the published example, changed to use an ephemeral port, request buffering and a backend image that needs no registry.
 write_site() {
     mkdir -p "$SITE"
     cp "$APUS_ROOT"/Packaging/container/*.y*ml "$SITE/"
     sed -i 's/"80:8080"/"127.0.0.1::8080"/' "$SITE/docker-compose.yml"
+    sed -i 's/^    algorithm: least_connections$/&\n    request_buffering: true/' "$SITE/node.yaml"
+    # shellcheck disable=SC2016 # a variable of nginx
+    echo 'server { listen 80; client_max_body_size 0; return 200 $content_length; }' >"$SITE/app.conf"
     docker run --rm "$IMAGE" keygen >"$SITE/cluster.key"
     chmod 644 "$SITE/cluster.key"
     cat >"$SITE/override.yml" <<YAML
@@ -60,6 +63,7 @@ services:
     image: "$HOST_IMAGE"
     entrypoint: ["nginx", "-g", "daemon off;"]
     stop_signal: SIGQUIT
+    volumes: ["./app.conf:/etc/nginx/sites-available/default:ro"]
 YAML
 }
 
@@ -98,6 +102,26 @@ check_site() {
 
 is_healthy() {
     [[ $(docker inspect --format '{{.State.Health.Status}}' "$1") == healthy ]]
+}
+
+# Sends a body that is too large for memory, and holds back its end until a node has opened a file for it.
+check_upload() {
+    local bytes=40000000
+    {
+        head --bytes="$bytes" /dev/zero
+        until [[ -e $WORK/finish ]]; do sleep 0.1; done
+    } | curl --silent --max-time 120 --upload-file - "${URL}large" >"$WORK/length" &
+    expect "a large upload continues in an unlinked file" wait_until 30 has_unlinked_file
+    touch "$WORK/finish"
+    wait $! || true
+    expect "  and reaches the backend with its length" test "$(<"$WORK/length")" = "$bytes"
+}
+
+has_unlinked_file() {
+    local container
+    for container in $(site ps --quiet apus); do
+        as_root find "/proc/$(docker inspect --format '{{.State.Pid}}' "$container")/fd" -lname '/var/lib/apus/* (deleted)'
+    done | grep .
 }
 
 # Writes the published label example, changed to use an ephemeral port, backend images that need no registry, and an unreachable ACME
@@ -199,6 +223,7 @@ size=$(download_size "$IMAGE")
 expect "the image is $((size / 1000000)) MB to download" test "$size" -lt "$DOWNLOAD_MAX"
 write_site
 check_site
+check_upload
 check_labels
 check_manifests
 docker image rm --force "$IMAGE" >/dev/null

@@ -17,7 +17,7 @@ DEB=${1:-}
 HOST=lb
 # The host's instances. Each runs one event loop per CPU.
 INSTANCES=(apus@1 apus@2 apus@3)
-CHECKS=${APUS_CHECKS:-fresh limits scale starting_sibling rolling upgrades reload killed edits removal autopkgtest}
+CHECKS=${APUS_CHECKS:-fresh limits scale starting_sibling rolling upgrades reload upload killed edits removal autopkgtest}
 # How many instances were made to hang.
 HUNG=0
 KEPT=${APUS_KEPT:-$(mktemp --dry-run "${TMPDIR:-/tmp}/apus-check-install.XXXXXX")}

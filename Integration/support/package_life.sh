@@ -1,6 +1,21 @@
 # shellcheck shell=bash disable=SC2153
-# Checks edits of the configuration, removal and purge of the package, and runs its own tests; sourced by
-# Packaging/check-install.sh.
+# Checks uploads in the service's sandbox, edits of the configuration, removal and purge of the package, and runs its own tests; sourced
+# by Packaging/check-install.sh.
+
+# Sends a body that is too large for memory, and holds back its end until an instance has opened a file for it.
+check_upload() {
+    on sed -i 's/^    algorithm: least_connections$/&\n    request_buffering: true/' /etc/apus/apus.yaml
+    expect "apus reload enables request_buffering" on apus reload
+    on sh -c 'head --bytes=40M /dev/urandom >/srv/body'
+    on sh -c '{ cat /srv/body; until [ -e /srv/finish ]; do sleep 0.1; done; } |
+        curl --silent --max-time 120 --upload-file - http://localhost/upload/large' &
+    expect "  a large upload continues in an unlinked file" on_within 30 sh -c 'ls -l /proc/*/fd | grep "/var/lib/apus/.* (deleted)"'
+    on touch /srv/finish
+    wait $! || true
+    expect "  and arrives whole" on cmp /srv/body /srv/www/upload/large
+    on sed -i '/request_buffering/d' /etc/apus/apus.yaml
+    on apus reload >/dev/null
+}
 
 check_edits() {
     on sh -c 'grep -q "^# an edit$" /etc/apus/apus.yaml || echo "# an edit" >>/etc/apus/apus.yaml'

@@ -30,7 +30,7 @@ http {
         location = / { return 200 "ok\n"; }
         location = /small { return 200 "A swift stays in the air for ten months.\n"; }
         location = /slow { limit_rate 25k; }
-        location /upload/ { dav_methods PUT; create_full_put_path on; }
+        location /upload/ { dav_methods PUT; create_full_put_path on; client_max_body_size 0; }
     }
 }
 CONF
