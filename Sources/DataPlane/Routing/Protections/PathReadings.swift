@@ -7,7 +7,16 @@ enum PathReadings {
         (["%2f", "%2F"], "%252f"), (["%5c", "%5C", "\\"], "%255c"), ([";"], "%3b"),
     ]
 
-    /// Returns a raw path as normalized by backends that keep its encoded slashes, backslashes or parameters.
+    /// Whether a backend that decodes a raw path before parsing it finds a host at its start, as in `/%2Fhost/a`.
+    @inline(never)
+    static func hasEncodedHost(_ path: UnsafeRawBufferPointer) -> Bool {
+        guard path.count > 1, !path[1].isLetterOrDigit, path.contains(UInt8(ascii: "%")) else { return false }
+        let slashes: [String] = ["%2f", "%2F", "%5c", "%5C", "\\"]
+        return self.replacing(slashes, in: Array(path.prefix(4)), with: "/").starts(with: "//".utf8)
+    }
+
+    /// Returns a raw path as normalized by backends that keep its encoded slashes, backslashes or parameters, or that
+    /// find a host in it.
     static func alternatives(of path: UnsafeRawBufferPointer) -> [[UInt8]] {
         guard !RequestPath.isNormalized(path) else { return [] }
         var readings: [[UInt8]] = [Array(path)]
@@ -15,7 +24,12 @@ enum PathReadings {
             let kept: [[UInt8]] = readings.map { self.replacing(spellings, in: $0, with: escape) }
             if kept[0] != readings[0] { readings += kept }
         }
-        return readings.dropFirst().map { $0.withUnsafeBytes { RequestPath.normalized($0) } }
+        var paths: [[UInt8]] = readings.dropFirst().map { $0.withUnsafeBytes { RequestPath.normalized($0) } }
+        if self.hasEncodedHost(path) {
+            let rest: ArraySlice<UInt8> = RequestPath.normalized(path).dropFirst().drop { $0 != LenientPath.slash }
+            paths.append([LenientPath.slash] + rest.dropFirst())
+        }
+        return paths
     }
 
     private static func replacing(_ spellings: [String], in path: [UInt8], with escape: String) -> [UInt8] {

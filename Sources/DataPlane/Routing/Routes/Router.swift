@@ -131,8 +131,10 @@ package final class Router: Sendable {
                 search(DynamicRouteGroup.wildcardBucketIndex)
             }
             if self.hasProtections, found.isMatch {
+                let isAsSent: Bool = path.baseAddress == rawPath.baseAddress
                 found.mayBeProtected =
-                    self.prefilter.admits(path, isAsSent: path.baseAddress == rawPath.baseAddress)
+                    self.prefilter.admits(path, isAsSent: isAsSent)
+                    || !isAsSent && PathReadings.hasEncodedHost(rawPath)
                     || self.mayHide(found.routePosition)
                     || self.prefilter.omitsHead && request.parser.request.method == .head
             }

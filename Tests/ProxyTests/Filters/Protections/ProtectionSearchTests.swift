@@ -42,6 +42,16 @@ struct ProtectionSearchTests {
         try self.check(routes, headers: [ProtectedNode.password], ["/ADMIN/a": "=", "/DB/a": "=", "/metrics": "403"])
     }
 
+    @Test func aHostWithAnEncodedSlashHidesNoPath() throws {
+        try self.check(
+            ["match: {path_prefix: /admin}, AUTH, pool: app", "pool: app"],
+            [
+                "//x%2Fadmin/a": "app /x%2Fadmin/a", "/%2Fx/admin": "401", "/%5cx%2fADMIN/a": "401",
+                "//x%2Fshop/a": "=", "/%2Fx/shop": "=", "/%2Fx": "=", "/x%2Fadmin": "=",
+            ]
+        )
+    }
+
     @Test(arguments: [
         ("/admin/.*", "/ADMIN", "/administration"), ("/(a|Admin)/.*", "/admin", "/b"), (".*[.]bak", "/a.BAK/", "/bak"),
         (".*/", "/a/", "/a"), ("/files/[^/]+/.*", "/Files/a/b", "/files/a"), ("/a/.*[A-Z].*", "/A/B", "/a/b"),
