@@ -87,7 +87,10 @@ import Testing
         Sample.routes("- {pool: api, match: {headers: {x-api-key: {exact: LITERAL}}}}"),
         Sample.pool("health_check: {type: tcp, steps: [{send: AUTH LITERAL}, {expect: OK}]}"),
         Sample.backends("backends: [{url: 'https://a.example/list?token=LITERAL'}]"),
+        Sample.backends("backends: [{url: 'https://a.example/list?token=LITERAL&to=a@LITERAL'}]"),
         Sample.root("traces: {to: 'https://a.example', headers: {api-key: LITERAL}}"),
+        Sample.pool("fastcgi: {root: /srv, params: {DSN: '${env:SECRET}'}}"),
+        Sample.pool("fastcgi: {root: /srv, params: {DB_PASSWORD: LITERAL}}"),
     ])
     func secrets_have_no_effect(yaml: String) throws {
         let (one, other) = try (
@@ -101,6 +104,8 @@ import Testing
         Sample.routes("- {pool: api, request_headers: {set: {x-a: private}}}"),
         Sample.routes("- {pool: api, request_headers: {set: {private: '${env:SECRET}'}}}"),
         Sample.root("maps: {m: {key: '${host}', exact: {private: a}}}"),
+        Sample.pool("fastcgi: {root: /srv, params: {DSN: private}}"),
+        Sample.backends("backends: [{url: 'https://a.example/private?passing'}]"),
     ])
     func other_free_text_is_confidential(yaml: String) throws {
         #expect(try entries(yaml).filter { ($0.key + $0.value).contains("private") }.map(\.isConfidential) == [true])

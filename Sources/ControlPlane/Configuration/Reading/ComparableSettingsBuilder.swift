@@ -139,6 +139,9 @@ struct ComparableSettingsBuilder {
             }
             let isPublic: Bool = Self.isPublic(text, keys: keys)
             if !isPublic { isConfidential = true }
+            if text.contains("://"), text.contains(where: { $0 == "@" || $0 == "?" }) {
+                return Self.withoutCredentials(url: text)
+            }
             let types: [ValueType] = type?.alternatives ?? (isPublic ? [.boolean, .timeout] : [])
             return types.lazy.compactMap { $0.canonicalText(of: text) }.first ?? text
         case .list(let elements):
@@ -160,9 +163,21 @@ struct ComparableSettingsBuilder {
     private static func isPublic(_ text: String, keys: [String]) -> Bool {
         // Members exchange the paths of routes in their statistics anyway.
         let isRoutePath: Bool = keys.count == 5 && keys[3] == "match" && keys[4].hasPrefix("path")
-        return isRoutePath || !SecretTracker.mayHoldSecret(keys) && !text.contains("://")
+        if isRoutePath { return true }
+        return !SecretTracker.mayHoldSecret(keys) && !text.contains("://")
+            && !keys.dropFirst(2).contains(where: privateKeys.contains)
     }
 
+    /// Replaces a URL's user information and query with a placeholder.
+    private static func withoutCredentials(url: String) -> String {
+        let base: Substring = url.prefix { $0 != "?" }
+        // An `@` after the `?` may end a password.
+        guard !url[base.endIndex...].contains("@") else { return Secrets.placeholder }
+        return String(base[(base.lastIndex(of: "@") ?? base.startIndex)...]) + Secrets.placeholder
+    }
+
+    /// The keys with the arguments of a program or with personal data.
+    private static let privateKeys: Set<String> = ["emails", "exec"]
     private static let credentialKeys: Set<String> = ["cookie", "send", "users"]
     private static let credentialWords: Set<Substring> = [
         "apikey", "authorization", "key", "password", "secret", "token",
@@ -170,7 +185,6 @@ struct ComparableSettingsBuilder {
 
     /// Whether a value that is written in the file itself is a password, token or the like.
     private static func isCredential(_ text: String, keys: [String]) -> Bool {
-        if text.contains("://"), text.contains(where: { $0 == "@" || $0 == "?" }) { return true }
         guard keys.first != "maps", SecretTracker.mayHoldSecret(keys) else { return false }
         // The second key may be the name of a listener or pool.
         return keys.dropFirst(2).suffix(2).map { $0.lowercased() }.contains { key in

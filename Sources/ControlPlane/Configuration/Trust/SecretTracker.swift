@@ -22,7 +22,7 @@ struct SecretTracker {
     ]
     /// The sections in which users choose the keys.
     private static let namedSections: Set<Substring> = [
-        "claims", "cookies", "headers", "maps", "parameters", "query", "users",
+        "claims", "cookies", "headers", "maps", "parameters", "params", "query", "users",
     ]
 
     private var insertions: [SourceLocation: [Insertion]] = [:]
