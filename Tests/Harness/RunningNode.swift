@@ -155,6 +155,9 @@ struct RunningNode: Sendable {
     /// Sends JSON to the admin API, as the node's owner.
     func put(_ path: String, _ json: String) async throws -> Message { try await send("PUT", path, json) }
 
+    /// Sends a GET to the admin API, as the node's owner.
+    func adminAsOwner(_ path: String) async throws -> Message { try await send("GET", path, "") }
+
     /// Sends a DELETE to the admin API over a Unix socket.
     func delete(_ path: String, over socket: Endpoint) async throws -> Message {
         try await send("DELETE", path, "{}", over: socket)

@@ -29,6 +29,10 @@ def overview(node):
     return read(f"http://{address(node)}:9901/v1/cluster")
 
 
+def diff(node):
+    return json.loads(run("curl", "--silent", "--fail", "--unix-socket", f"{WORK}/{node}.sock", "http://apus/v1/diff"))
+
+
 def backends(*ports):
     return [f"127.0.0.1:{port}" for port in ports]
 

@@ -118,7 +118,7 @@ def check_differences(watcher):
     wanted = ["pools.regional.backends[app]", "pools.regional.backends[app].max_connections"]
 
     def keys():
-        return [one["key"] for one in nodes.read(f"http://{address(1)}:9901/v1/diff")["differences"]]
+        return [one["key"] for one in nodes.diff(1)["differences"]]
 
     with suppress(TimeoutError):
         wait_for("the differences", lambda: keys() == wanted, 20)

@@ -88,6 +88,7 @@ import Testing
                 #expect(diff.differences.map(\.key) == ["pools.main.algorithm"])
                 #expect(diff.differences.first?.values.map(\.text) == [nil, "random"])
             }
+            #expect(try await nodes[0].admin("/v1/diff").status == 403)
             try await nodes[0].reload(cluster.file(of: "a").replacing("algorithm: random, ", with: ""))
             try await untilLetters(["A", "A", "A"], at: nodes[2])
             #expect(try await diff(at: nodes[2]) { $0.configurations.count == 1 }.differences == [])
@@ -111,7 +112,7 @@ import Testing
     {
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
-            let text = try await node.admin(path).text
+            let text = try await node.adminAsOwner(path).text
             let body = try JSONDecoder().decode(Body.self, from: Data(text.utf8))
             if isWanted(body) { return body }
             if ContinuousClock.now > deadline { throw WireError.hang("waiting for \(path): \(text)") }

@@ -25,7 +25,7 @@ enum ControlRoutes {
             metricsRoute(handlers),
             get("/v1/status") { try .json(await handlers.status()) },
             get("/v1/members") { try .json(MembersDocument(members: await handlers.members())) },
-            get("/v1/diff") { try .json(await handlers.compareConfigurations()) },
+            get("/v1/diff", .clientData) { try .json(await handlers.compareConfigurations()) },
             get("/v1/pools") {
                 // The pools come first, since their report waits for a reload that also changes the errors.
                 let (pools, sourceErrors) = (await handlers.pools(), handlers.configurationSourceErrors())

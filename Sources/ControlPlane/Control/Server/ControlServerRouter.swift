@@ -33,7 +33,7 @@ struct ControlServerRouter: Sendable {
         case probe
         /// The route returns a read-only report on the node or the cluster.
         case report
-        /// Exposes client addresses and request paths, so it requires a Unix socket or a token.
+        /// Exposes client addresses, request paths or settings, so it requires a Unix socket or a token.
         case clientData
         /// The route changes state or causes work on other cluster members.
         case command
