@@ -199,6 +199,12 @@ counts_own_only() {
     admin "$1" /v1/pools | jq --exit-status '[.pools[].backends[].in_flight | .cluster == .local] | all'
 }
 
+# Whether `apus diff` on a node fails and names a member as unreachable: diff_misses MEMBER NODE
+diff_misses() {
+    local output
+    ! output=$("$APUS" diff --admin "unix:$WORK/$2.sock") && grep --line-regexp "unreachable *$1" <<<"$output"
+}
+
 check_deaths() {
     local took
     start hold python3 "$SUPPORT/poisson_client.py" 40 12 0 3 "${ADDRESS_OF[c]}=1"
@@ -207,6 +213,7 @@ check_deaths() {
     took=$(time_until 20 members_say dead c a b)
     expect_within "the other members declare a killed node dead" "$took" 8000
     expect "the dead node's in-flight counts are dropped" wait_until 2 counts_own_only a
+    expect "apus diff names the dead node" wait_until 2 diff_misses c a
     wait_until 30 is_over "$STARTED"
     start_member c
     expect "the killed node rejoins" wait_until 10 all_see 3 a b c

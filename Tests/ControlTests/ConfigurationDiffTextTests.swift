@@ -28,6 +28,12 @@ import Testing
         #expect(try JSONDocumentCodec.decode(ConfigurationDiff.self, from: JSONDocumentCodec.encode(diff)) == diff)
     }
 
+    @Test func a_lost_member_is_named() {
+        var diff = ConfigurationDiff()
+        (diff.configurations, diff.lostMembers) = ([.init(name: "A", members: ["a"], isCompared: true)], ["b"])
+        #expect(ReportFormatter.diff(diff) == ["CONFIG       MEMBERS", "A            a", "unreachable  b"])
+    }
+
     @Test func a_mismatch_that_all_members_report_is_listed_once() {
         var overview = ClusterOverview()
         let problems = [

@@ -24,6 +24,6 @@ struct DiffCommand: ParsableCommand {
         } else {
             for line in ReportFormatter.diff(report) { Console.print(line) }
         }
-        if report.configurations.count > 1 { throw ExitStatus.failed }
+        if report.configurations.count > 1 || !report.lostMembers.isEmpty { throw ExitStatus.failed }
     }
 }

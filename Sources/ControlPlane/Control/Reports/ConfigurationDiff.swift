@@ -49,6 +49,8 @@ package struct ConfigurationDiff: Sendable, Equatable, Codable {
     package var configurations: [Group] = []
     /// The members that announce no configuration, because they run an earlier release.
     package var unknownMembers: [String] = []
+    /// The members that have recently become unreachable, and may still serve with another configuration.
+    package var lostMembers: [String] = []
     package var differences: [Difference] = []
     /// The number of differences beyond the listed ones.
     package var omittedCount: Int = 0
@@ -56,6 +58,7 @@ package struct ConfigurationDiff: Sendable, Equatable, Codable {
     private enum CodingKeys: String, CodingKey {
         case configurations, differences
         case unknownMembers = "unknown"
+        case lostMembers = "lost"
         case omittedCount = "omitted"
     }
 

@@ -4,7 +4,7 @@ extension ReportFormatter {
 
     /// Formats the output of `apus diff`.
     package static func diff(_ diff: ConfigurationDiff) -> [String] {
-        if diff.configurations.count == 1, diff.unknownMembers.isEmpty {
+        if diff.configurations.count == 1, diff.unknownMembers.isEmpty, diff.lostMembers.isEmpty {
             let count: Int = diff.configurations[0].members.count
             return [count == 1 ? "this node is the only member" : "\(count) members run the same configuration"]
         }
@@ -14,6 +14,7 @@ extension ReportFormatter {
             groups.add([group.name, group.members.joined(separator: ", ") + note])
         }
         if !diff.unknownMembers.isEmpty { groups.add(["unknown", diff.unknownMembers.joined(separator: ", ")]) }
+        if !diff.lostMembers.isEmpty { groups.add(["unreachable", diff.lostMembers.joined(separator: ", ")]) }
         guard !diff.differences.isEmpty else { return groups.lines }
         var keys: TextTable = TextTable([("KEY", .left), ("CONFIG", .left), ("VALUE", .left)])
         for difference in diff.differences {

@@ -110,6 +110,7 @@ final class ConfigurationComparer: Service {
         (diff.differences, diff.omittedCount) = table.differences(limit: Self.maxDifferences)
         let names: [String] = others.map(\.identity.name) + self.rpc.outdatedMembers.map(\.name)
         diff.unknownMembers = names.filter { digests[$0] == nil }.sorted()
+        diff.lostMembers = self.rpc.members(.lost).map(\.identity.name)
         return diff
     }
 }
