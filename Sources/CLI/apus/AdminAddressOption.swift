@@ -22,9 +22,9 @@ struct AdminAddressOption: ParsableArguments {
 
     @OptionGroup var token: TokenFileOption
 
-    /// The `--admin` address, or else that of this host's first running instance.
+    /// The `--admin` address, or else that of this host's preferred instance.
     var endpoint: Endpoint {
-        self.given.map { OwnerToken.address(named: $0) ?? $0 } ?? LocalInstanceFinder().firstRunning
+        self.given.map { OwnerToken.address(named: $0) ?? $0 } ?? LocalInstanceFinder().preferred
     }
 
     /// Calls the admin API.

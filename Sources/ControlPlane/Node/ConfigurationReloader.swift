@@ -106,7 +106,7 @@ final class ConfigurationReloader: Sendable {
 
     private func performReload(mayEmptyPools: Bool) async -> ReloadOutcome {
         // A reload during shutdown would reopen the listeners.
-        guard !self.readiness.isShuttingDown else { return .unavailable("the node is shutting down") }
+        guard !self.readiness.isShuttingDown else { return .unavailable(ReloadOutcome.shutdownReason) }
         // A reload must not report readiness to systemd before startup has.
         let notifiesSystemd: Bool = self.readiness.isStartupNotified
         if notifiesSystemd { SystemdNotifier.notifyReloading() }

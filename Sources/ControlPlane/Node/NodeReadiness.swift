@@ -204,10 +204,12 @@ final class NodeReadiness: Sendable {
                 ok: unchecked == 0 || isDeadlineOver,
                 detail: unchecked == 0 ? "complete" : "\(unchecked) backends not checked yet"
             ),
-            "draining": .init(
-                ok: !state.isDraining && !state.isDrainedByOperator,
-                detail: state.isDraining ? "draining" : state.isDrainedByOperator ? "drained by an operator" : "no"
-            ),
+            "draining": state.isDraining
+                ? ReadinessReport.shuttingDown
+                : .init(
+                    ok: !state.isDrainedByOperator,
+                    detail: state.isDrainedByOperator ? "drained by an operator" : "no"
+                ),
             "critical_pools": .init(
                 ok: criticalDown.isEmpty,
                 detail: criticalDown.isEmpty

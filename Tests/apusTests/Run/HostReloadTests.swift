@@ -14,7 +14,8 @@ struct HostReloadTests {
     private let port = Endpoint.ip("127.153.\(Int.random(in: 0...255)).\(Int.random(in: 1...254))", port: 19_901)
 
     private func finder(_ host: SocketActivatedHost) -> LocalInstanceFinder {
-        LocalInstanceFinder(firstSocket: "\(host.directory.path)/admin.sock", firstPort: self.port)
+        let socket = "\(host.directory.path)/admin.sock"
+        return LocalInstanceFinder(firstSocket: socket, firstPort: self.port, probeTimeout: .seconds(20))
     }
 
     private func reload(_ host: SocketActivatedHost, _ arguments: String...) throws {
@@ -50,11 +51,29 @@ struct HostReloadTests {
         #expect(finder.running().map(\.number) == [1, 2, 10])
         instances[0].send(signal)
         _ = instances[0].untilEnded()
-        #expect(finder.firstRunning == finder.socket(ofInstance: 2))
+        #expect(finder.preferred == finder.socket(ofInstance: 2))
         try self.reload(host)
         #expect(throws: ExitStatus.unreachable) { try self.reload(host, "--instance", "1") }
         instances[1].suspend()
         #expect(finder.running().map(\.number) == [2, 10], "an instance that hangs has not stopped")
+        #expect(finder.preferred == finder.socket(ofInstance: 10))
+    }
+
+    @Test func an_instance_that_shuts_down_is_skipped_but_a_drained_one_is_not() throws {
+        let host = try SocketActivatedHost()
+        let first = try host.start(1)
+        let request = try host.beginRequest()
+        let second = try host.start(2)
+        let finder = self.finder(host)
+        #expect(try host.run("node drain").status == 0)
+        #expect(finder.preferred == finder.socket(ofInstance: 1))
+        first.send(SIGTERM)
+        while try host.run("reload").status == 0 {}
+        #expect(finder.preferred == finder.socket(ofInstance: 2))
+        try self.reload(host)
+        try second.untilLine(with: "reloaded")
+        #expect(throws: ExitStatus.failed) { try self.reload(host, "--instance", "1") }
+        try request.finish()
     }
 
     @Test func instances_are_found_on_ports_but_other_nodes_are_not() throws {
@@ -71,7 +90,7 @@ struct HostReloadTests {
         #expect(finder.running().map(\.endpoint) == [self.port, self.port.forInstance(3)])
         instances[0].send(SIGKILL)
         _ = instances[0].untilEnded()
-        #expect(finder.firstRunning == self.port.forInstance(3))
+        #expect(finder.preferred == self.port.forInstance(3))
         withExtendedLifetime(instances) {}
     }
 
@@ -80,7 +99,9 @@ struct HostReloadTests {
         status.name = "lb-1"
         var report = HostReloadReport(instanceCount: 4)
         #expect(report.add(.success(.applied(status)), instance: 1) == [.output("lb-1: reloaded")])
-        #expect(report.summary == [.output("reloaded all 4 instances of this host")])
+        var pair = HostReloadReport(instanceCount: 2)
+        _ = (1...2).map { pair.add(.success(.applied(status)), instance: $0) }
+        #expect(pair.summary == [.output("reloaded all 2 instances of this host")])
         let timeout = AdminClientError.unreachable(address: "a", reason: "timed out")
         #expect(report.add(.failure(timeout), instance: 2) == [.error("apus: instance 2: \(timeout)")])
         #expect(report.failure == ExitStatus.unreachable)

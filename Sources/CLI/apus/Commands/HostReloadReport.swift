@@ -10,6 +10,7 @@ struct HostReloadReport {
 
     private let instanceCount: Int
     private var reloadedCount: Int = 0
+    private var stoppingCount: Int = 0
     /// Instances read the same file, so they usually report the same errors.
     private var printedReasons: Set<String> = []
     /// The exit status of the most specific failure, or nil if there is none.
@@ -29,6 +30,9 @@ struct HostReloadReport {
             self.printedReasons.formUnion(reasons)
             guard self.instanceCount > 1 else { return lines }
             return lines + [.error("apus: instance \(instance) did not apply the configuration")]
+        case .failure(.rejected(_, ReloadOutcome.shutdownReason)) where self.stoppingCount + 1 < self.instanceCount:
+            self.stoppingCount += 1
+            return [.output("instance \(instance) is shutting down, and reads the file when it starts again")]
         case .failure(let error):
             if case .unreachable = error, self.failure != ExitStatus.badConfiguration {
                 self.failure = ExitStatus.unreachable
@@ -41,7 +45,8 @@ struct HostReloadReport {
     /// The last line, which a single instance does not need.
     var summary: [Line] {
         guard self.instanceCount > 1 else { return [] }
-        if self.failure == nil { return [.output("reloaded all \(self.instanceCount) instances of this host")] }
-        return [.error("apus: reloaded \(self.reloadedCount) of \(self.instanceCount) instances of this host")]
+        let share: String = self.reloadedCount == self.instanceCount ? "all" : "\(self.reloadedCount) of"
+        let text: String = "reloaded \(share) \(self.instanceCount) instances of this host"
+        return [self.failure == nil ? .output(text) : .error("apus: \(text)")]
     }
 }

@@ -14,9 +14,15 @@ struct LocalInstanceFinder {
     var firstSocket: String = "/run/apus/admin.sock"
     /// The admin address of instance 1 in a configuration without `admin`.
     var firstPort: Endpoint = Configuration.defaultAdminAddress
+    /// How long an instance may take to respond before commands prefer the next one.
+    var probeTimeout: Duration = .seconds(2)
 
-    /// The admin address of the running instance with the lowest number.
-    var firstRunning: Endpoint { self.running(limit: 1).first?.endpoint ?? self.firstPort }
+    /// The admin address of the first instance that responds and is not shutting down, or else of the first running one.
+    var preferred: Endpoint {
+        let first: Endpoint = self.running(limit: 1).first?.endpoint ?? self.firstPort
+        if self.isUsable(first) { return first }
+        return self.running().dropFirst().map(\.endpoint).first(where: self.isUsable) ?? first
+    }
 
     func socket(ofInstance number: Int) -> Endpoint { Endpoint.unix(self.firstSocket).forInstance(number) }
 
@@ -33,6 +39,12 @@ struct LocalInstanceFinder {
         if !self.firstPort.isClosed { found.append(first) }
         if found.count < limit { found += self.laterInstancesOnPorts().prefix(limit - found.count) }
         return found.isEmpty ? [first] : found
+    }
+
+    private func isUsable(_ endpoint: Endpoint) -> Bool {
+        // Unlike the reports, the probe needs no token.
+        let report: ReadinessReport? = try? AdminClient(endpoint: endpoint, timeout: self.probeTimeout).readiness()
+        return report.map { $0.checks["draining"] != ReadinessReport.shuttingDown } ?? false
     }
 
     private func sockets(withAccess mode: CInt) -> [Instance] {

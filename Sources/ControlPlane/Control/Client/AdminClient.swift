@@ -42,6 +42,11 @@ package struct AdminClient: Sendable {
         try decode(StatusReport.self, from: get("/v1/status"))
     }
 
+    /// Fetches `/readyz`, whether or not the node is ready.
+    package func readiness() throws(AdminClientError) -> ReadinessReport {
+        try decode(ReadinessReport.self, from: forwardRequest(method: "GET", target: "/readyz", jsonBody: nil).body)
+    }
+
     package func members() throws(AdminClientError) -> [MemberReport] {
         try decode(MembersDocument.self, from: get("/v1/members")).members
     }

@@ -10,6 +10,9 @@ package enum ReloadOutcome: Sendable, Equatable {
     /// The node cannot reload now, and nothing changed (503).
     case unavailable(String)
 
+    /// The reason for ``unavailable(_:)`` during a shutdown.
+    package static let shutdownReason: String = "the node is shutting down"
+
     /// The phrase that follows a node's name in the list of problems, or nil if the reload succeeded.
     package var problem: String? {
         switch self {

@@ -18,6 +18,9 @@ package struct ReadinessReport: Sendable, Equatable, Codable {
         }
     }
 
+    /// The `draining` check of a node that is shutting down.
+    package static let shuttingDown: Check = Check(ok: false, detail: "draining")
+
     /// Whether all checks pass.
     package var ready: Bool { checks.values.allSatisfy(\.ok) }
 
