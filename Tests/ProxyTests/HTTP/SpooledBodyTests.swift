@@ -231,6 +231,32 @@ import Testing
         }
     }
 
+    @Test(arguments: [0, 1 << 30]) func queued_bodies_that_routing_has_read_count_toward_the_limit(grant: Int) throws {
+        let routes = "routes: [{match: {body: {json_pointer: /a, equals: b}}, pool: other}, {pool: main}]"
+        let pool = ", max_connections: 1, queue: {limit: 200}, algorithm: ip_hash"
+        let spaces = String(repeating: " ", count: 40_000)
+        let parts = ["PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 80002\r\n\r\n[", spaces, spaces, "]"]
+        try self.run(pool: pool, listener: routes, directory: "/nonexistent") { node, first in
+            node.worker.requestBufferUsage.setLimit(1_000_000)
+            node.worker.requestBufferUsage.setGrant(grant)
+            self.send(parts, from: first, on: node)
+            let backend = try self.accept(on: node)
+            var clients = [first]
+            while clients.count < 20, clients.last?.text.isEmpty == true {
+                let client = try node.client()
+                self.send(parts, from: client, on: node)
+                clients.append(client)
+            }
+            #expect(clients.removeLast().text.hasPrefix("HTTP/1.1 503") && clients.count > 2)
+            #expect(node.worker.requestBufferUsage.bufferedBytes <= 1_000_000)
+            for client in clients {
+                #expect(self.hasBody(backend, "[\(spaces)\(spaces)]"))
+                self.send([Self.ok], from: backend, on: node)
+                #expect(client.text.hasPrefix("HTTP/1.1 200"))
+            }
+        }
+    }
+
     @Test func a_hung_disk_pauses_the_client_and_is_not_its_fault() throws {
         try self.run(listener: "pool: main, timeouts: {body: 1s}") { node, client in
             let resume = self.hangDisk(of: node)
