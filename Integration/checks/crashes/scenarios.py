@@ -117,6 +117,12 @@ def signals():
         node.process.send_signal(number)
         check_report(f"{number.name} from another process", node, number)
 
+    # The kernel prefers the thread whose ID is given, although the signal is for the whole process.
+    node = Node()
+    threads = Path(f"/proc/{node.process.pid}/task").iterdir()
+    os.kill(next(int(one.name) for one in threads if (one / "comm").read_text().startswith("TP-")), signal.SIGABRT)
+    check_report("a SIGABRT that reaches an event loop first", node, signal.SIGABRT)
+
     for name, thread in [("a data plane loop", "TP-"), ("the control loop", "NIO-ELT-")]:
         node, trigger = start_faulty("hang", "epoll_wait", thread)
         trigger.touch()

@@ -55,7 +55,7 @@ struct Apus: AsyncParsableCommand {
     )
 
     static func main() async {
-        apus_report_crashes { AwaitedThread.current }
+        apus_report_crashes(awaitedThread)
         let written = Array(CommandLine.arguments.dropFirst())
         if written.first == RunCommand.configuration.commandName { StartupSignalRecorder.catchSignals() }
         let arguments: [String] = CheckCommand.translateNginxAndHAProxyFlags(in: written)
@@ -63,3 +63,6 @@ struct Apus: AsyncParsableCommand {
         await main(arguments)
     }
 }
+
+/// Runs in a signal handler on any thread; a closure in `main()` would belong to the main actor, and trap elsewhere.
+private func awaitedThread() -> UInt { AwaitedThread.current }
