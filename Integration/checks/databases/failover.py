@@ -121,7 +121,9 @@ def check_database(database: Database) -> None:
         command(NODES[-1], "drain", f"{POOL}/{second}:{database.port}")
         check(writers.wait(excluding=second) == first, "a drain moves all nodes to the first healthy server")
         expected.append(first)
-    check_partition(writers, expected[-1], "only 1 of 3 hosts and 2 of 3 servers respond")
+    # A drained server does not count.
+    reached = "1 of 2" if isinstance(database, Galera) else "2 of 3"
+    check_partition(writers, expected[-1], f"only 1 of 3 hosts and {reached} servers respond")
     enable_quorum()
     check_partition(writers, expected[-1], "1 of the required 2 hosts")
     writes = sorted(writers.writes)
