@@ -15,19 +15,23 @@ extension ProxyServer {
         let window: Duration = (deadline - .now) / 3
         // The margin lets the last WebSockets finish their closing handshakes.
         let end: ContinuousClock.Instant = deadline - window / 20
-        guard window > .zero, (try? await Task.sleep(until: deadline - window)) != nil else { return }
+        let start: ContinuousClock.Instant = deadline - window
+        guard window > .zero, (try? await Task.sleep(until: start)) != nil else { return }
         await withDiscardingTaskGroup { group in
             for kind in LongLivedKind.allCases {
-                group.addTask { await self.closeGradually(kind, openedBefore: drainStart, until: end) }
+                group.addTask { await self.closeGradually(kind, openedBefore: drainStart, from: start, until: end) }
             }
         }
     }
 
-    private func closeGradually(_ kind: LongLivedKind, openedBefore cutoff: UInt64, until end: ContinuousClock.Instant)
-        async
-    {
+    private func closeGradually(
+        _ kind: LongLivedKind,
+        openedBefore cutoff: UInt64,
+        from start: ContinuousClock.Instant,
+        until end: ContinuousClock.Instant
+    ) async {
         var pacer: ClosePacer = ClosePacer()
-        var (quota, closed, lastStep): (Int, Int, ContinuousClock.Instant) = (0, 0, .now)
+        var (quota, closed, lastStep): (Int, Int, ContinuousClock.Instant) = (0, 0, start)
         while true {
             let step: LongLivedCloseStep = await self.close(quota, of: kind, openedBefore: cutoff)
             closed += quota - step.quota
