@@ -43,13 +43,19 @@ package struct PurgeKey: Hashable, Sendable {
 
     /// Returns the URL and prefix keys of a response, given the host and target as the client sent them.
     package static func matching(host: String, target: String) -> [PurgeKey] {
-        let (host, segments) = (normalized(host: host), segments(of: target))
-        let depth = min(segments.count { !$0.isEmpty }, maxPrefixSegments)
+        var input: [UInt8] = input(.prefix, host: normalized(host: host))
         var keys: [PurgeKey] = []
-        keys.reserveCapacity(3 + depth)
-        let path: [UInt8] = Array(segments.filter { !$0.isEmpty }.joined(separator: [slash]))
-        keys += [key(.url, host: host, path), key(.url, host: host, path + [slash])]
-        for count in 0...depth { keys.append(key(.prefix, host: host, segments[..<count].joined(separator: [slash]))) }
+        keys.reserveCapacity(3 + maxPrefixSegments)
+        keys.append(PurgeKey(hashing: input))
+        for (depth, segment) in segments(of: target).enumerated() where !segment.isEmpty {
+            if depth > 0 { input.append(slash) }
+            input += segment
+            if depth < maxPrefixSegments { keys.append(PurgeKey(hashing: input)) }
+        }
+        input[0] = Kind.url.rawValue
+        keys.append(PurgeKey(hashing: input))
+        input.append(slash)
+        keys.append(PurgeKey(hashing: input))
         return keys
     }
 
@@ -57,12 +63,17 @@ package struct PurgeKey: Hashable, Sendable {
     private static let dot = UInt8(ascii: ".")
 
     private static func key(_ kind: Kind, host: [UInt8], _ name: some Sequence<UInt8>) -> PurgeKey {
-        var input = [kind.rawValue]
+        PurgeKey(hashing: input(kind, host: host) + name)
+    }
+
+    /// Returns the bytes that precede a key's name in the input of its hash.
+    private static func input(_ kind: Kind, host: [UInt8]) -> [UInt8] {
+        var input: [UInt8] = []
+        input.reserveCapacity(128)
+        input.append(kind.rawValue)
         input += host
         input.append(0)
-        input += name
-        let hash: UInt64 = SHA256.hash(input).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
-        return PurgeKey(rawValue: max(hash, 1))
+        return input
     }
 
     /// Returns the host in lower case, without a port or trailing dots, and an IPv6 address in canonical form.
@@ -86,14 +97,19 @@ package struct PurgeKey: Hashable, Sendable {
         // A target in absolute form begins with a scheme and an authority.
         for part in parts.dropFirst(parts[0].isEmpty ? 1 : 2) {
             if segments.last?.isEmpty == true { segments.removeLast() }
-            if part == [dot, dot] { _ = segments.popLast() }
-            segments.append(part == [dot] || part == [dot, dot] ? [] : part)
+            let dots: Int = part.count <= 2 && part.allSatisfy { $0 == dot } ? part.count : 0
+            if dots == 2 { _ = segments.popLast() }
+            segments.append(dots > 0 ? [] : part)
         }
         return segments
     }
 }
 
 extension PurgeKey {
+    private init(hashing input: [UInt8]) {
+        self.init(rawValue: max(1, SHA256.hash(input).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }))
+    }
+
     /// Creates a key for a purge that stays on this node.
     package init(localHash: Int) { self.init(rawValue: max(1, UInt64(truncatingIfNeeded: localHash))) }
 }

@@ -19,6 +19,7 @@ struct CacheControl {
     /// `private="name"` covers the whole response.
     mutating func read(_ value: some Collection<UInt8>) {
         var directive: [UInt8] = []
+        directive.reserveCapacity(value.count)
         var (isQuoted, isEscaped): (Bool, Bool) = (false, false)
         for byte in value {
             switch Unicode.Scalar(byte) {
@@ -27,19 +28,21 @@ struct CacheControl {
             case "\"": isQuoted.toggle()
             case _ where isQuoted: directive.append(byte)
             // Applications also separate directives with semicolons or spaces by mistake.
-            case ",", ";", " ", "\t": self.apply(exchange(&directive, with: []))
+            case ",", ";", " ", "\t":
+                directive.withUnsafeBytes { self.apply($0) }
+                directive.removeAll(keepingCapacity: true)
             default: directive.append(byte)
             }
         }
-        self.apply(directive)
+        directive.withUnsafeBytes { self.apply($0) }
         // An unclosed quote may hide any directive.
         if isQuoted { self.noStore = true }
     }
 
-    private mutating func apply(_ directive: [UInt8]) {
-        let name: ArraySlice<UInt8> = directive.prefix { $0 != UInt8(ascii: "=") }
+    private mutating func apply(_ directive: UnsafeRawBufferPointer) {
+        let name = UnsafeRawBufferPointer(rebasing: directive.prefix { $0 != UInt8(ascii: "=") })
         let seconds: Int = Self.seconds(directive.dropFirst(name.count + 1)) ?? 0
-        switch String(decoding: name, as: UTF8.self).lowercased() {
+        switch name {
         case "public": self.isPublic = true
         case "private": self.isPrivate = true
         case "no-store": self.noStore = true

@@ -110,12 +110,6 @@ extension [UInt8] {
     }
 }
 
-extension UnsafeRawBufferPointer {
-    func begins(with lowercase: StaticString) -> Bool {
-        ASCII.equals(Self(rebasing: self.prefix(lowercase.utf8CodeUnitCount)), lowercase: Self(lowercase))
-    }
-}
-
 extension Route.HeaderLine {
     fileprivate var variables: [Template.Variable] {
         Template(self.value).parts.compactMap { if case .value(let variable, _) = $0 { variable } else { nil } }

@@ -1,14 +1,16 @@
 import HTTPWire
 
-/// What a backend's response head says about caching.
+/// What a backend's response head says about caching; valid only as long as the head's bytes.
 struct ResponseHeaders {
-    private static let streamTypes: [String] = ["text/event-stream", "multipart/x-mixed-replace", "application/grpc"]
+    private static let streamTypes: [StaticString] = [
+        "text/event-stream", "multipart/x-mixed-replace", "application/grpc",
+    ]
     /// The types that are streams unless they have a length.
-    private static let sequenceTypes: [String] = [
+    private static let sequenceTypes: [StaticString] = [
         "application/x-ndjson", "application/ndjson", "application/jsonl", "application/json-seq",
         "application/stream+json",
     ]
-    private static let assetTypes: [String] = [
+    private static let assetTypes: [StaticString] = [
         "image/", "audio/", "video/", "font/", "application/font-", "application/x-font-", "text/css",
         "text/javascript",
         "application/javascript", "application/x-javascript", "application/wasm",
@@ -27,7 +29,7 @@ struct ResponseHeaders {
     private(set) var hasValidator: Bool = false
     private(set) var setsCookie: Bool = false
     private(set) var announcesTrailers: Bool = false
-    private var contentType: String = ""
+    private var contentType: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
     private var hasLength: Bool = false
     private var forbidsBuffering: Bool = false
     /// The lowercase names of the request headers that select this response.
@@ -44,12 +46,12 @@ struct ResponseHeaders {
     }
 
     var isStream: Bool {
-        self.forbidsBuffering || Self.streamTypes.contains(where: self.contentType.hasPrefix)
-            || !self.hasLength && Self.sequenceTypes.contains(where: self.contentType.hasPrefix)
+        self.forbidsBuffering || Self.streamTypes.contains(where: self.contentType.begins)
+            || !self.hasLength && Self.sequenceTypes.contains(where: self.contentType.begins)
     }
 
     /// Whether the body is an image, a media file, a font, a style sheet or a script.
-    var isAsset: Bool { Self.assetTypes.contains(where: self.contentType.hasPrefix) }
+    var isAsset: Bool { Self.assetTypes.contains(where: self.contentType.begins) }
 
     /// Whether a header for proxies or CDNs forbids caching, whatever `Cache-Control` allows.
     var forbidsProxies: Bool {
@@ -59,7 +61,7 @@ struct ResponseHeaders {
     }
 
     private mutating func read(_ line: HeaderLines.Line) {
-        switch line.lowercaseName {
+        switch line.name {
         case "cache-control": self.control.read(line.value)
         case "cdn-cache-control": self.cdnControl.read(line.value)
         case "x-accel-expires":
@@ -68,11 +70,11 @@ struct ResponseHeaders {
         case "pragma": if line.tokens.contains("no-cache") { self.hasPragmaNoCache = true }
         case "date": self.date = HTTPDate.parse(line.value)
         case "expires": self.expires = min(self.expires ?? .max, HTTPDate.parse(line.value, isStrict: true) ?? 0)
-        case "age": self.age = self.age ?? line.tokens.first.flatMap { CacheControl.seconds($0.utf8) }
+        case "age": self.age = self.age ?? CacheControl.seconds(line.firstToken)
         case "etag", "last-modified": if !line.value.isEmpty { self.hasValidator = true }
         case "set-cookie": self.setsCookie = true
         case "trailer": self.announcesTrailers = true
-        case "content-type": self.contentType = line.tokens.first ?? ""
+        case "content-type": self.contentType = line.firstToken
         case "content-length": self.hasLength = true
         case "vary": self.varyNames.formUnion(line.tokens)
         // Servers such as nginx compress without saying `Vary` by default.
@@ -80,14 +82,5 @@ struct ResponseHeaders {
         case "cache-groups": self.groups.append(String(decoding: line.value, as: UTF8.self))
         default: break
         }
-    }
-}
-
-extension HeaderLines.Line {
-    var lowercaseName: String { String(decoding: self.name, as: UTF8.self).lowercased() }
-
-    /// The lowercase members of a list without quoted strings.
-    var tokens: [String] {
-        self.value.split { ", \t".utf8.contains($0) }.map { String(decoding: $0, as: UTF8.self).lowercased() }
     }
 }

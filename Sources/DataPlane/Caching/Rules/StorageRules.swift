@@ -49,7 +49,9 @@ package struct StorageRules: Sendable {
             throw .tooLarge
         }
         // A response whose tags are unknown would survive their purge.
-        guard let tags = CacheGroups.parse(headers.groups.joined(separator: ",")) else { throw .invalidGroups }
+        guard let tags = headers.groups.isEmpty ? [] : CacheGroups.parse(headers.groups.joined(separator: ",")) else {
+            throw .invalidGroups
+        }
         let freshness: Freshness = try self.freshness(headers, status, hasCredentials, now: now, unixSeconds)
         guard freshness.isShareable || freshness.fallbackUntil > 0 || headers.hasValidator else { throw .expired }
         // Each set of cookies would otherwise store all assets again.

@@ -96,9 +96,16 @@ final class CacheLookup: FilterState {
         guard let result = fields.cacheResult, result == .miss || result == .bypass, body != nil,
             self.filter?.addsStatus == true
         else { return nil }
-        let detail: String = fields.cacheDetail.map { "; detail=\($0.rawValue)" } ?? ""
-        var changed: [UInt8] = Array(UnsafeRawBufferPointer(rebasing: head.dropLast(2)))
-        changed += "Cache-Status: apus; fwd=\(result.rawValue)\(detail)\r\n\r\n".utf8
+        var changed: [UInt8] = []
+        changed.reserveCapacity(head.count + 64)
+        changed += UnsafeRawBufferPointer(rebasing: head.dropLast(2))
+        changed += UnsafeRawBufferPointer("Cache-Status: apus; fwd=")
+        changed += result.rawValue.utf8
+        if let detail = fields.cacheDetail {
+            changed += UnsafeRawBufferPointer("; detail=")
+            changed += detail.rawValue.utf8
+        }
+        changed += UnsafeRawBufferPointer("\r\n\r\n")
         return changed
     }
 
