@@ -37,6 +37,22 @@ import Testing
         #expect(configuration.listeners[0].routes[0].fastCGIByPool == ["php": expected])
     }
 
+    @Test(arguments: [("", "/a"), ("prefix: /b/c/", "/b/c"), ("prefix: /", "")])
+    func aRouteOverridesThePrefix(keys: String, prefix: String) throws {
+        let text = yaml(routes: "{pool: php, fastcgi: {\(keys)}}", fastCGI: ", prefix: /a, resolve_root: false")
+        let expected = FastCGIApplication(root: "/srv/a", resolvesRoot: false, prefix: prefix)
+        #expect(try load(text).listeners[0].routes[0].fastCGIByPool == ["php": expected])
+    }
+
+    @Test(arguments: [("http", "/a/index.php", "/a/up"), ("fastcgi", "/up", "/up")])
+    func aHealthCheckHasAClientAddress(type: String, script: String, target: String) throws {
+        let text = yaml(fastCGI: ", prefix: /a", pool: ", health_check: {type: \(type), path: /up}")
+        guard case .http(let check)? = try load(text).pools[0].healthCheck?.kind else { throw CancellationError() }
+        let request = try #require(check.fastCGIRequest(isTrafficPort: true))
+        #expect(request.clientAddress == "127.0.0.1")
+        #expect(request.scriptName == Array(script.utf8) && request.target == Array(target.utf8))
+    }
+
     @Test(arguments: [("/srv/a/images", true), ("/srv", true), ("/srv/ab", false)])
     func anotherListenerHidesSourceOnlyInTheApplicationsDirectory(directory: String, isHidden: Bool) throws {
         let other = ", other: {address: '127.0.0.1:81', routes: [{files: \(directory)}]}"
@@ -55,6 +71,9 @@ import Testing
             (yaml(pool: ", tls: {}"), "not supported with 'fastcgi'"),
             (yaml(fastCGI: ", scripts: /a/*"), "end with a file name"),
             (yaml(fastCGI: ", fallback: /*.php"), "off or a path"),
+            (yaml(fastCGI: ", prefix: app"), "a path such as /app"),
+            (yaml(fastCGI: ", prefix: /a/../b"), "a path such as /app"),
+            (yaml(fastCGI: ", prefix: '/${host}'"), "must be constant"),
             (yaml(fastCGI: ", params: {SCRIPT_FILENAME: /a}"), "set for each request"),
             (yaml(fastCGI: ", params: {A: '${host}'}"), "must be constant"),
             (yaml(fastCGI: ", fallback: off", pool: ", health_check: {}"), "no script runs"),

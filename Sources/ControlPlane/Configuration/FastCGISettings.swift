@@ -3,6 +3,8 @@ package import FastCGI
 /// The `fastcgi` section of a pool or route; nil stands for a key that is not set.
 package struct FastCGISettings: Sendable, Equatable {
     var root: String?
+    var resolvesRoot: Bool?
+    var prefix: String?
     var scripts: [ScriptPattern]?
     var allowsPathInfo: Bool?
     /// The inner nil means `off`.
@@ -13,6 +15,8 @@ package struct FastCGISettings: Sendable, Equatable {
     package func applied(to base: FastCGIApplication) -> FastCGIApplication {
         FastCGIApplication(
             root: self.root ?? base.root,
+            resolvesRoot: self.resolvesRoot ?? base.resolvesRoot,
+            prefix: self.prefix ?? base.prefix,
             rule: ScriptRule(
                 scripts: self.scripts ?? base.rule.scripts,
                 allowsPathInfo: self.allowsPathInfo ?? base.rule.allowsPathInfo,

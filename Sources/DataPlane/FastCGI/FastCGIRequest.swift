@@ -16,6 +16,10 @@ package struct FastCGIRequest: Sendable {
 
     package let application: FastCGIApplication
     package let script: Script
+    /// The application's root, or the directory that it leads to.
+    package var root: [UInt8]
+    /// The script's path as clients see it.
+    package var scriptName: [UInt8]
     /// The target before the route's `rewrite`.
     package var target: [UInt8]
     package var clientAddress: String = ""
@@ -28,10 +32,12 @@ package struct FastCGIRequest: Sendable {
 
     package init(_ script: Script, of application: FastCGIApplication, target: [UInt8]) {
         (self.application, self.script, self.target) = (application, script, target)
+        self.root = application.rootBytes
+        self.scriptName = application.prefix.isEmpty ? script.name : application.prefix.utf8 + script.name
     }
 
     /// The script's path at the backend.
-    package var scriptFileName: String { self.application.root + String(decoding: self.script.name, as: UTF8.self) }
+    package var scriptFileName: String { String(decoding: self.root + self.script.name, as: UTF8.self) }
 
     /// Whether each variable fits into one record.
     package func canEncode(_ head: UnsafeRawBufferPointer) -> Bool {
@@ -67,17 +73,17 @@ package struct FastCGIRequest: Sendable {
 
     private func size(with head: UnsafeRawBufferPointer) -> Int {
         let texts: Int = self.user.utf8.count + self.clientAddress.utf8.count + self.serverAddress.utf8.count
-        let paths: Int = self.application.rootBytes.count + self.script.name.count + self.script.pathInfo.count
+        let paths: Int = self.root.count + self.scriptName.count + self.script.pathInfo.count
         return head.count + self.target.count + texts + paths
     }
 
     /// Writes the variables of nginx's `fastcgi.conf`, and `PATH_INFO`.
     private func writeVariables(_ fields: RequestFields, to writer: inout RecordWriter) {
-        writer.add("SCRIPT_FILENAME", self.application.rootBytes, self.script.name)
-        writer.add("SCRIPT_NAME", self.script.name)
+        writer.add("SCRIPT_FILENAME", self.root, self.script.name)
+        writer.add("SCRIPT_NAME", self.scriptName)
         if !self.script.pathInfo.isEmpty { writer.add("PATH_INFO", self.script.pathInfo) }
-        writer.add("DOCUMENT_ROOT", self.application.rootBytes)
-        writer.add("DOCUMENT_URI", self.script.name, self.script.pathInfo)
+        writer.add("DOCUMENT_ROOT", self.root)
+        writer.add("DOCUMENT_URI", self.scriptName, self.script.pathInfo)
         writer.add("REQUEST_URI", self.target)
         writer.add("REQUEST_METHOD", fields.line.method)
         writer.add("QUERY_STRING", fields.line.query)

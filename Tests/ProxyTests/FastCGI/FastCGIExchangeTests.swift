@@ -1,6 +1,7 @@
 import FastCGI
 import Glibc
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration
@@ -39,6 +40,38 @@ import Testing
             pools: {main: {backends: ["192.0.2.9:1"]\(Self.pool)}}
             """
         return try ProxyHarness(try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
+    }
+
+    @Test func thePrefixIsPartOfTheScriptsNameButNotOfItsFile() throws {
+        let fastCGI = "fastcgi: {prefix: /db, scripts: /a.php, path_info: true}"
+        let node = try node(route: "match: {path_prefix: /db}, rewrite: {path_prefix: /}, \(fastCGI)")
+        defer { node.end() }
+        let (_, backend) = try send("GET /db/a.php/b HTTP/1.1\r\nHost: a\r\n\r\n", to: node)
+        let sent = ["SCRIPT_NAME", "DOCUMENT_URI", "SCRIPT_FILENAME", "PATH_INFO"].map { variable($0, of: backend) }
+        #expect(sent == ["/db/a.php", "/db/a.php/b", "/srv/a.php", "/b"])
+    }
+
+    @Test func requestsFollowAMovedRootLink() throws {
+        let directory = try TemporaryDirectory()
+        let link = directory.path + "/current"
+        defer { unlink(link) }
+        let node = try node(route: "fastcgi: {root: \(link), resolve_root: true}")
+        defer { node.end() }
+        for (target, root) in [("/usr", "/usr"), ("/etc", "/etc"), ("missing", link)] {
+            unlink(link)
+            try #require(symlink(target, link) == 0)
+            node.advanceTime(.seconds(1))
+            let backends = try [send(Self.get, to: node), send(Self.get, to: node)].map(\.backend)
+            while backends.contains(where: \.bytes.isEmpty) {
+                if !node.loop.acceptCrossThreadTasks() { usleep(20) }
+                node.settle()
+            }
+            for backend in backends {
+                #expect(variable("DOCUMENT_ROOT", of: backend) == root)
+                #expect(variable("SCRIPT_FILENAME", of: backend) == root + "/index.php")
+                backend.send(output("\nhi") + Self.end)
+            }
+        }
     }
 
     @Test func aFinishedScriptKeepsNoConnection() throws {

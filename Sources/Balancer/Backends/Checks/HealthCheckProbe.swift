@@ -23,6 +23,8 @@ struct HealthCheckProbe {
     let expectedResponse: ExpectedResponse
     let isGRPC: Bool
     private(set) var drainStatuses: [ClosedRange<Int>] = []
+    /// The parts of a FastCGI request that is encoded for each check, with the directory that its root leads to then.
+    private(set) var unresolved: (request: FastCGIRequest, head: ByteBuffer)?
 
     /// Builds the probe for a backend.
     ///
@@ -57,10 +59,12 @@ struct HealthCheckProbe {
             self.kind = .http(expectedStatuses: request.expectedStatuses)
             self.drainStatuses = request.drainStatuses
             let head: ByteBuffer = request.serialized(for: endpoint)
-            let records: [UInt8]? = head.withUnsafeReadableBytes {
-                request.fastCGIRequest(isTrafficPort: isTrafficPort)?.encode($0)?.records
+            let fastCGI: FastCGIRequest? = request.fastCGIRequest(isTrafficPort: isTrafficPort)
+            let records: ByteBuffer? = fastCGI?.records(for: head)
+            if let fastCGI, !request.namesScript, fastCGI.resolvesRoot(for: endpoint) {
+                self.unresolved = (fastCGI, head)
             }
-            self.request = records.map { ByteBuffer(bytes: $0) } ?? head
+            self.request = records ?? head
             self.expectedResponse = .response(
                 HealthCheckResponseReader(
                     isHeadRequest: request.method == "HEAD",
@@ -70,6 +74,13 @@ struct HealthCheckProbe {
                 )
             )
         }
+    }
+}
+
+extension FastCGIRequest {
+    /// Encodes a request without a body.
+    func records(for head: ByteBuffer) -> ByteBuffer? {
+        head.withUnsafeReadableBytes { self.encode($0) }.map { ByteBuffer(bytes: $0.records) }
     }
 }
 

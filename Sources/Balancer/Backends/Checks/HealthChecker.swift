@@ -2,6 +2,7 @@ import ApusConfiguration
 import Balancing
 import Base
 import EventLoops
+import FastCGI
 import Glibc
 import HTTPWire
 import Health
@@ -53,6 +54,7 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
     private var timeoutRestartCount: Int = 0
     /// Whether a check is queued in the scheduler.
     private var isQueuedInScheduler = false
+    private var isResolvingRoot: Bool = false
     /// Retains the checker while it may have a deadline, because the timer wheel does not.
     private var retainedSelf: HealthChecker?
     var connection: HealthCheckConnection?
@@ -181,7 +183,9 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
             self.connect(checkID: check, timeout: timeout)
         case .sendRequest:
             guard let connection = self.connection else { break }
-            if let request = self.probe.request {
+            if let (request, head) = self.probe.unresolved {
+                self.sendWithResolvedRoot(request, head: head)
+            } else if let request = self.probe.request {
                 connection.send(request)
             } else {
                 self.handler?.startScript(send: connection.send)
@@ -199,6 +203,19 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
             self.reportOutcome(conclusion)
         case .abandon:
             self.closeConnection()
+        }
+    }
+
+    /// Sends the check to the release that visitors get.
+    private func sendWithResolvedRoot(_ request: FastCGIRequest, head: ByteBuffer) {
+        // A lookup that has outlasted its check serves the current one, so a hung file system occupies one thread.
+        guard !self.isResolvingRoot else { return }
+        self.isResolvingRoot = true
+        request.resolveRoot(on: self.eventLoop).whenComplete { result in
+            self.isResolvingRoot = false
+            var request: FastCGIRequest = request
+            if case .success(let root) = result { request.root = root }
+            if let records = request.records(for: head) { self.connection?.send(records) }
         }
     }
 

@@ -6,6 +6,8 @@ extension PoolKeys {
     /// Tenants may set none, since whoever chooses the variables can run any code in a php-fpm that the node reaches.
     static let fastCGI: [Key] = [
         Key("root", .string("the absolute path of a directory"), .rollouts),
+        Key("resolve_root", .boolean, .rollouts),
+        Key("prefix", .string("a path such as /app"), .rollouts),
         Key("scripts", .list(.string("a path such as /index.php or /admin/**.php")), .rollouts),
         Key("path_info", .boolean, .rollouts),
         Key("fallback", .either(.off, .string("a path such as /index.php")), .rollouts),
@@ -26,6 +28,8 @@ extension FastCGISettings {
         settings.root = section.field("root")?.text(expecting: "an absolute path without a trailing /") {
             $0.hasPrefix("/") && !$0.hasSuffix("/") && NameSyntax.isPrintable($0) && $0.utf8.count <= maxTextSize
         }
+        settings.resolvesRoot = section.boolean("resolve_root")
+        settings.prefix = section.field("prefix").flatMap(readPrefix)
         settings.scripts = section.field("scripts").map { list in
             list.value == .list([]) ? [] : list.list(of: "scripts", limit: maxScripts).compactMap(readPattern)
         }
@@ -41,8 +45,18 @@ extension FastCGISettings {
         }
         settings.params =
             section.field("params")?.namedEntries("variables and values", limit: maxParams).compactMap(readParam) ?? []
-        for key in ["root", "fallback"] { section.field(key)?.rejectRequestVariables() }
+        for key in ["root", "prefix", "fallback"] { section.field(key)?.rejectRequestVariables() }
         return settings
+    }
+
+    /// Parses a prefix, and removes its trailing slash.
+    private static func readPrefix(_ field: ConfigurationValue) -> String? {
+        let text: String? = field.text(expecting: "a path such as /app") {
+            $0 == "/"
+                || ScriptPattern($0.hasSuffix("/") ? String($0.dropLast()) : $0)?.isLiteral == true
+                    && $0.utf8.count <= maxTextSize
+        }
+        return text.map { $0.hasSuffix("/") ? String($0.dropLast()) : $0 }
     }
 
     private static func readPattern(_ field: ConfigurationValue) -> ScriptPattern? {
@@ -114,7 +128,8 @@ extension Pool {
             guard case .unix(let path) = backend.address, field.report.host.isSocketForbidden(path) else { continue }
             section.field("backends")?.reportWarning(
                 "the node's user may not connect to \(DiagnosticFormatter.sanitized(path)); "
-                    + "set listen.acl_users in php-fpm, or add the user to the socket's group"
+                    + "add the user to the socket's group, or set listen.acl_users = apus,www-data in php-fpm, "
+                    + "naming every user that connects"
             )
         }
     }
@@ -136,7 +151,14 @@ extension HealthCheck.Request {
     package func fastCGIRequest(isTrafficPort: Bool) -> FastCGIRequest? {
         guard let application = self.fastCGI, isTrafficPort || self.namesScript else { return nil }
         let path: String = String(self.path.prefix { $0 != "?" })
-        let script: Script? = self.namesScript ? Script(name: Array(path.utf8)) : application.rule.script(for: path)
-        return script.map { FastCGIRequest($0, of: application, target: Array(self.path.utf8)) }
+        guard let script = self.namesScript ? Script(name: Array(path.utf8)) : application.rule.script(for: path)
+        else { return nil }
+        let target: String = self.namesScript ? self.path : application.prefix + self.path
+        var request: FastCGIRequest = FastCGIRequest(script, of: application, target: Array(target.utf8))
+        // php-fpm compares this name with its `ping.path`.
+        if self.namesScript { request.scriptName = script.name }
+        // RFC 3875 requires a client address, and applications such as MediaWiki fail without one.
+        (request.clientAddress, request.serverAddress) = ("127.0.0.1", "127.0.0.1")
+        return request
     }
 }

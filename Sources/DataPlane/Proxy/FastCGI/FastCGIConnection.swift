@@ -11,7 +11,7 @@ final class FastCGIConnection: Connection, @unchecked Sendable {
     private static let continueResponse: ByteBuffer = ByteBuffer(staticString: "HTTP/1.1 100 Continue\r\n\r\n")
 
     private let socket: Connection
-    private let request: FastCGIRequest
+    private var request: FastCGIRequest
     private let pool: PerLoopPoolState
     private let backend: PerLoopBackendState
     /// The time allowed until the response head, and between later reads, in nanoseconds.
@@ -21,6 +21,9 @@ final class FastCGIConnection: Connection, @unchecked Sendable {
     private var remainingBodyBytes: Int?
     /// When the request was complete or the script last wrote, in monotonic nanoseconds.
     private var lastProgressAt: UInt64 = 0
+    /// The request is sent once the socket has connected and the root is resolved, both within the connect timeout.
+    private var isConnected: Bool = false
+    private var isResolvingRoot: Bool = false
     private var failure: (any Error)?
     private var hasLoggedErrorOutput: Bool = false
     /// Whether nothing more is expected from the backend.
@@ -37,6 +40,14 @@ final class FastCGIConnection: Connection, @unchecked Sendable {
         )
         super.init()
         socket.delegate = self
+        guard request.resolvesRoot(for: self.backend.shared.endpoint) else { return }
+        self.isResolvingRoot = true
+        self.pool.worker.filterResources.fastCGIRoots.resolve(request, for: self, on: self.pool.worker)
+    }
+
+    func rootResolved(_ root: [UInt8]) {
+        (self.request.root, self.isResolvingRoot) = (root, false)
+        if self.isConnected, !self.isClosed, !self.isFinished { self.delegate?.connected() }
     }
 
     // MARK: Writing
@@ -138,7 +149,10 @@ final class FastCGIConnection: Connection, @unchecked Sendable {
 }
 
 extension FastCGIConnection: ConnectionDelegate {
-    func connected() { self.delegate?.connected() }
+    func connected() {
+        self.isConnected = true
+        if !self.isResolvingRoot { self.delegate?.connected() }
+    }
 
     func received(_ bytes: ByteBuffer) {
         guard !self.isFinished else { return }
@@ -191,6 +205,7 @@ extension FastCGIConnection: ConnectionDelegate {
     func connectionEnded(_ error: (any Error)?) {
         (self.isFinished, self.isClosed) = (true, true)
         self.pool.worker.timers.remove(self)
+        if self.isResolvingRoot { self.pool.worker.filterResources.fastCGIRoots.cancel(self.request, for: self) }
         self.delegate.take()?.connectionEnded(self.failure ?? error)
     }
 }

@@ -3,6 +3,7 @@ import NIOCore
 /// The caches and schedulers that filters keep on each event loop.
 struct PerLoopFilterResources {
     let fileCache = LoopFileCache()
+    let fastCGIRoots: FastCGIRootResolver = FastCGIRootResolver()
     let compressionScheduler: CompressionScheduler
 
     init(eventLoop: any EventLoop) { self.compressionScheduler = CompressionScheduler(eventLoop: eventLoop) }

@@ -101,6 +101,9 @@ package final class FailureLogger: Sendable {
         case .scriptError(let pool, let backend):
             message = "script wrote to standard error"
             fields = ["pool": pool, "backend": backend, "output": entry.violatedRule]
+        case .unresolvedRoot(let root):
+            message = "cannot resolve the FastCGI root; PHP may run old code after a deploy"
+            fields = ["root": root, "error": entry.violatedRule]
         case .unexpectedProxyHeader(let listener):
             message = "rejected a PROXY header from a peer that accept_proxy does not list"
             fields = ["listener": listener, "peer": entry.violatedRule]

@@ -28,6 +28,8 @@ struct ProxyFailureCountsByCause: Sendable {
         case requestBuffersFull(pool: String)
         /// A script wrote to standard error; the entry has the latest script and text.
         case scriptError(pool: String, backend: String)
+        /// The root of a FastCGI application with `resolve_root: true` cannot be resolved; the entry has the error.
+        case unresolvedRoot(String)
         /// A peer that `accept_proxy` does not list sent a PROXY header; the entry has the latest peer.
         case unexpectedProxyHeader(listener: String)
         /// All further kinds of failure, once ``maxDistinctFailureKinds`` distinct ones are being counted.
