@@ -1,0 +1,145 @@
+"""Decides which differences of a PHP site the output of `apus import` accounts for.
+
+A remark accounts only for what its directive can affect, and only for the requests that can reach its location.
+"""
+
+import re
+from dataclasses import dataclass
+from urllib.parse import unquote
+
+from php_sites import PHPSite, Request
+from traffic import Observation
+
+DENIALS = {"401", "403", "413"}
+# The aspects whose appearance reveals what the original withheld.
+SECRETS = {"HTTP_AUTHORIZATION", "PHP_AUTH_PW", "HTTP_X_IN", "HTTP_COOKIE", "client x-script"}
+CLOSED_STATUSES = {"now returns 501": "501", "now denied": "403"}
+# A regex for a reported line, and one for the aspects that it can affect. Other lines can affect all.
+DIRECTIVE_ASPECTS = {
+    r"^(add_header|http-(after-)?response set-header)": "x.reply",
+    r"^expires": "cache-control",
+    r"^(fastcgi_hide_header|http-response del-header)": "x.script",
+    r"^(access_log off|option dontlog|http-request set-log-level)": "^log$",
+    r"^(access_log|log|capture|listen|bind|include|mode|server|fastcgi_pass|use-fcgi-app)\b": "^$",
+    r"^(fastcgi_param|set-param) HTTP_AUTHORIZATION|^pass-header": "AUTH|REMOTE_USER|remote_user",
+    r"^(fastcgi_param|set-param) (?!SCRIPT_FILENAME)(\w+)": r"^\2$",
+    r"^underscores_in_headers": "SHOP_KEY",
+    r"^errorfile": "body",
+}
+# A phrase in a remark that most sites get, and a regex for the only aspects that it announces.
+ADVICE_ASPECTS = {
+    "dotfiles other than": "^$",
+    "index.php runs for the": "^$",
+    "a path after the script": "^$",
+    "static files get the response headers of the fallback": "x.reply|cache-control",
+}
+# A phrase in any remark, and a regex for the aspects that it accounts for.
+PHRASE_ASPECTS = {
+    "the requested host as SERVER_NAME": "SERVER_NAME",
+    "a REMOTE_USER only if": "REMOTE_USER",
+    "/readyz": "probe during a stop",
+}
+
+
+@dataclass(frozen=True)
+class Remark:
+    kind: str
+    line: str
+    advice: str
+    # The location around the line, such as `~ \.php$`, or None outside of locations.
+    location: str | None
+
+    def reaches(self, request: Request, original: Observation) -> bool:
+        """Whether nginx may have passed the request through the location."""
+        if self.location is None or self.location == "@app":
+            return True
+        modifier, _, pattern = self.location.rpartition(" ")
+        paths = [request.path, original.get("DOCUMENT_URI", ""), "/" + original.get("body", "").removeprefix("text:")]
+        return any(re.search(pattern, path) if modifier.startswith("~") else f"{path}/".startswith(pattern) for path in paths)
+
+    def accounts_for(self, aspect: str) -> bool:
+        if re.match("log[_-]format", self.line):
+            name = re.sub(r"^log [$%](\{.*?\})?\[?|\]$", "", aspect)
+            return aspect.startswith("log ") and re.search(rf"(?<![\w.]){re.escape(name)}(?![\w.])", self.advice) is not None
+        for phrase, aspects in ADVICE_ASPECTS.items():
+            if phrase in self.advice:
+                return re.search(aspects, aspect) is not None
+        for directive, aspects in DIRECTIVE_ASPECTS.items():
+            if match := re.search(directive, self.line):
+                return re.search(match.expand(aspects), aspect) is not None
+        return True
+
+
+def enclosing_locations(lines: list[str]) -> list[str | None]:
+    stack: list[str | None] = [None]
+    locations = []
+    for line in lines:
+        if line.endswith("{"):
+            stack.append(line[len("location "):-2] if line.startswith("location ") else None)
+        locations.append(stack[-1])
+        if line == "}":
+            stack.pop()
+    return locations
+
+
+class PHPReport:
+    def __init__(self, text: str, site: PHPSite) -> None:
+        self.text = text
+        self.remarks: list[Remark] = []
+        locations = enclosing_locations(site.lines)
+        for first, kind, rest in re.findall(r"(?m)^\S+/source\.conf:(\d+): ([^:]+): (.*)", text):
+            for number in map(int, [first, *re.findall(r" \((\d+)\)[,:]", rest)]):
+                line = site.lines[number - 1]
+                # A log format is quoted up to an ellipsis, and that quote names no difference.
+                advice = rest.partition("...: ")[2] or rest
+                if kind != "may break":
+                    self.remarks.append(Remark(kind, line, advice, locations[number - 1]))
+
+    def mentions(self, phrase: str) -> bool:
+        return phrase in self.text
+
+    def normalized(self, aspect: str, value: str | None) -> str | None:
+        """Removes the general differences from a value."""
+        if aspect in ["client location", "QUERY_STRING"] and self.mentions("may differ in percent-encoding"):
+            value = unquote(value or "").rstrip("?&")
+        if aspect in ["HTTP_HOST", "SERVER_NAME"] and re.search("port of the Host header|Host header with its port", self.text):
+            value = value and value.partition(":")[0]
+        if aspect == "client location" and value:
+            value = re.sub(r"^http://shop\.example(:\d+)?/", "/", value)
+        return value
+
+    def is_served_differently(self, request: Request, original: Observation, result: Observation) -> bool:
+        """Whether a remark announces that such a request gets another response."""
+        before, after = original["status"], result["status"]
+        cases = {
+            "directories without an index page": before == "403" and request.path.endswith("/"),
+            "a POST to an existing file goes to the fallback": before == "405",
+            "get 405 for missing files and directories": after == "405" and "script" not in original,
+            "a path after the script gets 404": after == "404" and ".php/" in request.path,
+            "monitor-uri also matches URLs with a query": request.target.startswith("/up?"),
+        }
+        return any(applies and self.mentions(phrase) for phrase, applies in cases.items())
+
+    def unreported_aspects(self, request: Request, original: Observation, result: Observation) -> list[str]:
+        remarks = [remark for remark in self.remarks if remark.reaches(request, original)]
+        # A lost protection closes all scripts that it may apply to.
+        closed = {CLOSED_STATUSES.get(remark.kind) for remark in self.remarks} | {"501" if self.mentions("protection lost") else None}
+        if result["status"] in closed or self.is_served_differently(request, original, result):
+            return []
+        aspects = {
+            name for name in original | result if self.normalized(name, original.get(name)) != self.normalized(name, result.get(name))
+        }
+        if original.get("log") != "written" or result.get("log") != "written":
+            aspects = {name for name in aspects if not name.startswith("log ")}
+        lost = {name for name in SECRETS if name in result and name not in original and "script" in original}
+        if original["status"] in DENIALS and "script" not in original and ("script" in result or result["status"] == "200"):
+            lost = {"status"}
+        if not any(remark.kind == "protection lost" for remark in remarks) and lost:
+            return [f"{name} (a protection)" for name in sorted(lost)]
+        if original["status"] != result["status"] or original.get("script") != result.get("script"):
+            aspects &= {"status", "script"}
+        if "script" not in result and result["status"] >= "300" and self.mentions("Errors and redirects use built-in bodies"):
+            aspects -= {"client cache-control"} | ({"client x-reply", "log $sent_http_x_reply"} if result["status"] >= "400" else set())
+        for phrase, affected in PHRASE_ASPECTS.items():
+            aspects = {name for name in aspects if not (self.mentions(phrase) and re.search(affected, name))}
+        return sorted(name for name in aspects if not any(remark.accounts_for(name) for remark in remarks))
