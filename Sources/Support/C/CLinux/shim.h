@@ -146,6 +146,10 @@ struct clinux_opening {
 #define CLINUX_BENEATH 0x08
 /// RESOLVE_NO_XDEV: the path must not cross a mount point
 #define CLINUX_SAME_MOUNT 0x01
+/// RESOLVE_NO_SYMLINKS: the path must not contain a symbolic link
+#define CLINUX_NO_LINKS 0x04
+/// RESOLVE_NO_MAGICLINKS: the path must not contain a link such as /proc/self/fd/0
+#define CLINUX_NO_MAGIC_LINKS 0x02
 /// RESOLVE_CACHED: fails with EAGAIN where the disk would have to be asked
 #define CLINUX_CACHED 0x20
 /// RWF_NOWAIT of preadv2(2): the same for reading
@@ -156,6 +160,19 @@ long clinux_open_file(
     __asm__("syscall");
 long clinux_read_file(int file, const struct clinux_bytes *pieces, int count, long long offset, int flags)
     __asm__("preadv2");
+
+/// struct statx of statx(2), with the major and minor device numbers as one value
+struct clinux_file {
+    unsigned long long unused_before[17];
+    unsigned long long device;
+    unsigned long long unused_after[14];
+};
+
+/// AT_EMPTY_PATH | AT_STATX_DONT_SYNC: describes the descriptor itself, without asking a file server
+#define CLINUX_CACHED_STATUS 0x5000
+
+int clinux_file_status(int file, const char *path, int flags, unsigned int mask, struct clinux_file *status)
+    __asm__("statx");
 
 /// struct statfs of statfs(2) on 64-bit Linux
 struct clinux_file_system {
