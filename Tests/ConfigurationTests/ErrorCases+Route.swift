@@ -52,7 +52,7 @@ extension ErrorMessageTests {
             """
             listeners.web.routes[0].weight: unknown key; known keys are match, pool, pools, split_key, redirect, \
             respond, files, rewrite, request_headers, response_headers, mirror, timeouts, limits, retries, \
-            rate_limit, client_limit, upgrades, traces, ban, access_log, queue_priority, fastcgi, \
+            rate_limit, client_limit, upgrades, traces, ban, access_log, queue_priority, protected_files, fastcgi, \
             error_pages, intercept_errors, compression, cache, rewrite_back, \
             response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
             """
@@ -63,7 +63,7 @@ extension ErrorMessageTests {
             """
             listeners.web.routes[0]: must be a mapping with the keys match, pool, pools, split_key, redirect, \
             respond, files, rewrite, request_headers, response_headers, mirror, timeouts, limits, retries, \
-            rate_limit, client_limit, upgrades, traces, ban, access_log, queue_priority, fastcgi, \
+            rate_limit, client_limit, upgrades, traces, ban, access_log, queue_priority, protected_files, fastcgi, \
             error_pages, intercept_errors, compression, cache, rewrite_back, \
             response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id, got api
             """

@@ -36,8 +36,8 @@ package enum ReferencedFile: Sendable, Hashable {
     case errorPage(String)
     /// The file of a `file_exists` condition, which need not exist.
     case flag(String)
-    /// A directory of static files.
-    case directory(String)
+    /// A directory of static files, with the directories that its symbolic links may enter; nil skips the links' check.
+    case directory(String, links: [String]? = nil)
     /// A map file, with the match type and case sensitivity of its keys.
     case map(String, VariableMapDefinition.Kind, ignoresCase: Bool)
 
@@ -46,7 +46,7 @@ package enum ReferencedFile: Sendable, Hashable {
         switch self {
         case .certificate(let path), .key(let path, _), .caFile(let path), .crlFile(let path, _),
             .sharedKeys(let path), .clusterKeys(let path), .adminTokens(let path), .accountKey(let path),
-            .backends(let path), .users(let path), .jwks(let path), .errorPage(let path), .directory(let path),
+            .backends(let path), .users(let path), .jwks(let path), .errorPage(let path), .directory(let path, _),
             .map(let path, _, _), .blocklist(let path), .flag(let path):
             path
         case .passwordHash, .suppliedCertificate, .suppliedTrust, .clientPolicy: nil

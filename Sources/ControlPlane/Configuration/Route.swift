@@ -33,6 +33,8 @@ package struct Route: Sendable, Equatable {
 
         /// Static files to look up before the request goes to the route's target; nil serves none.
         @Boxed package var staticFiles: Files?
+        /// The directories from which backends may have files sent.
+        package var protectedFiles: [ProtectedDirectory] = []
         /// Overrides the `fastcgi` keys of the route's pools.
         @Boxed package var fastCGI: FastCGISettings?
         /// The applications of the route's FastCGI pools with those overrides, by pool name.

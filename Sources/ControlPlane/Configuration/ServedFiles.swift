@@ -3,6 +3,8 @@ extension Route {
     package struct Files: Sendable, Equatable {
         /// The document root: an absolute path without a trailing `/`.
         package var directory: String
+        /// `links`: the other directories that symbolic links may enter, in the form of ``directory``.
+        package var linkDirectories: [String] = []
         /// The index file names for a directory; the first that exists is served.
         package var indexFileNames = ["index.html"]
         /// `try`: paths under the document root, of which the first that exists is served; `${path}` is the request path.
@@ -28,6 +30,18 @@ extension Route {
                 Array(name.utf8)
             }
         )
+    }
+
+    /// An entry of `protected_files`: a directory whose files only a backend's `X-Accel-Redirect` can request.
+    package struct ProtectedDirectory: Sendable, Equatable {
+        /// The start of the header's paths, which `directory` replaces; it ends at a segment boundary.
+        package var prefix: String
+        package var directory: String
+    }
+
+    /// The directories from which the route sends files.
+    package var servedDirectories: [String] {
+        (self.staticFiles.map { [$0.directory] + $0.linkDirectories } ?? []) + self.protectedFiles.map(\.directory)
     }
 
     /// The response for a missing file if the route has no other target.

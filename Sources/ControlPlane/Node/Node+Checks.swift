@@ -31,7 +31,7 @@ extension Node {
         case .blocklist(let path): IPBlocklist.problems(ofFile: path)
         case .errorPage(let path): ErrorPageLoadError.problems(ofPage: path)
         case .flag(let path): FlagFile.problems(of: path)
-        case .directory(let path): StaticFileServer.documentRootProblems(of: path)
+        case .directory(let path, let links): StaticFileServer.documentRootProblems(of: path, links: links)
         case .map(let path, let kind, let ignoresCase):
             VariableMapTable.problems(inMapFile: path, kind, ignoresCase: ignoresCase)
         case .certificate, .key, .caFile, .crlFile, .suppliedCertificate, .suppliedTrust, .clientPolicy:

@@ -12,7 +12,7 @@ extension StaticFileServer {
     /// Validates a configured directory and returns its problems, if any.
     ///
     /// A missing directory is only a warning, because it may be mounted later.
-    package static func documentRootProblems(of path: String) -> [ReferencedFileDiagnostic] {
+    package static func documentRootProblems(of path: String, links: [String]? = []) -> [ReferencedFileDiagnostic] {
         let isInHome = self.systemdProtectHomePaths.contains { path == $0 || path.hasPrefix("\($0)/") }
         let homeNote = isInHome ? "; under systemd, also set ProtectHome=read-only" : ""
         if access(path, R_OK | X_OK) != 0 {
@@ -33,7 +33,7 @@ extension StaticFileServer {
         // systemd's ProtectHome may hide a home directory from the service, even if `apus check` can read it as the
         // service user.
         let isService = geteuid() != getuid()
-        guard isService, isInHome else { return self.symlinkProblems(in: path) }
+        guard isService, isInHome else { return links == nil ? [] : self.symlinkProblems(in: path) }
         let remedy = "move it, for example to /srv, or set ProtectHome=read-only with systemctl edit apus@.service"
         return [
             ReferencedFileDiagnostic("\(path): hidden from the service by its systemd unit; \(remedy)", isWarning: true)

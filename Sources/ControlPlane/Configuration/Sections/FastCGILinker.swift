@@ -54,9 +54,11 @@ struct FastCGILinker {
         let runsScripts: Bool = listener.routes.contains { !$0.fastCGIByPool.isEmpty }
         let parents: Set<String> = runsScripts ? [] : Set(directories.flatMap(self.parents(of:)))
         for index in listener.routes.indices {
-            guard let served = listener.routes[index].staticFiles?.directory,
-                runsScripts || parents.contains(served)
-                    || self.parents(of: served + "/").contains(where: directories.contains)
+            guard let files = listener.routes[index].staticFiles,
+                runsScripts
+                    || ([files.directory] + files.linkDirectories).contains(where: {
+                        parents.contains($0) || self.parents(of: $0 + "/").contains(where: directories.contains)
+                    })
             else { continue }
             listener.routes[index].staticFiles?.hiddenExtensions = extensions
         }

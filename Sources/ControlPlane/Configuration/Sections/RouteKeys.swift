@@ -8,7 +8,7 @@ enum RouteKeys {
         Key("pools", .list(.section(weightedTarget)), .tenants, only: .http),
         Key("split_key", requestKey, .tenants, only: .http), Key("redirect", .section(redirect), .tenants, only: .http),
         Key("respond", .section(respond), .tenants, only: .http),
-        Key("files", .either(.string("the absolute path of a directory"), .section(files)), .rollouts, only: .http),
+        Key("files", .either(directory, .section(files)), .rollouts, only: .http),
     ]
     /// The actions that run before a request is sent to the route's target.
     static let actions: [Key] = httpOnly([
@@ -20,6 +20,7 @@ enum RouteKeys {
         Key("upgrades", .either(.off, .list(.text)), .tenants), Key("traces", .boolean, .tenants),
         Key("ban", .list(.section(ban)), .rollouts), Key("access_log", .boolean, .rollouts),
         Key("queue_priority", .cases(Route.Priority.self), .tenants),
+        Key("protected_files", .named(directory), .rollouts),
         Key("fastcgi", .section(PoolKeys.fastCGI), .rollouts),
     ])
     static let responses: [Key] = httpOnly([
@@ -72,9 +73,10 @@ enum RouteKeys {
         Key("headers", .named(.list(.text)), .tenants),
     ]
     static let files: [Key] = [
-        Key("directory", .string("the absolute path of a directory"), .rollouts), Key("index", .list(.text), .rollouts),
+        Key("directory", directory, .rollouts), Key("index", .list(.text), .rollouts),
         Key("try", .list(.path), .rollouts), Key("precompressed", .boolean, .rollouts),
         Key("hidden", .boolean, .rollouts), Key("types", .named(.mediaType), .rollouts),
+        Key("links", .list(directory), .rollouts),
     ]
 
     static let rewrite: [Key] = [
@@ -179,6 +181,7 @@ enum RouteKeys {
         + [Key("credentials", .boolean, .tenants), Key("max_age", .duration(Route.CORS.maxAgeRange), .tenants)]
 
     static let bodySize: Key.ValueType = .either(.keyword(["unlimited"]), .size(Route.BodySize.range))
+    private static let directory: Key.ValueType = .string("the absolute path of a directory")
     private static let conditions: Key.ValueType = .named(.either(.text, .section(condition)))
     private static let requestKey: Key.ValueType = .either(PoolKeys.hashVariable, .section(PoolKeys.headerOrCookie))
     private static let errorStatus: Key.ValueType = .either(.integer(400...599), .string("a class such as 5xx"))

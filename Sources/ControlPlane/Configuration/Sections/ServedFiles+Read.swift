@@ -3,19 +3,19 @@ import Base
 extension Route.Files {
     private static let maxIndexOrTryEntries = 16
     private static let maxMediaTypes = 256
+    fileprivate static let maxDirectories: Int = 64
 
     /// Parses `files`: a directory path, or a mapping with options.
     static func read(_ field: ConfigurationValue) -> Self? {
-        if field.value.scalar != nil { return readDirectory(field).map { Self(directory: $0) } }
+        if field.value.scalar != nil { return readDirectory(field, links: []).map { Self(directory: $0) } }
         guard let section = ConfigurationSection(field, RouteKeys.files) else { return nil }
-        guard
-            let path = section.requiredField("directory", hintIfMissing: "the directory to serve").flatMap(
-                readDirectory
-            )
-        else {
-            return nil
+        let links: [String] = section.read("links", default: []) { field in
+            field.list(of: "directories", limit: maxDirectories).compactMap { readDirectory($0) }
         }
-        var files = Self(directory: path)
+        guard let root = section.requiredField("directory", hintIfMissing: "the directory to serve"),
+            let path = readDirectory(root, links: links)
+        else { return nil }
+        var files = Self(directory: path, linkDirectories: links)
         files.indexFileNames = section.read("index", default: files.indexFileNames) { field in
             field.list(of: "index file names", limit: maxIndexOrTryEntries).compactMap(readIndexFileName)
         }
@@ -28,7 +28,7 @@ extension Route.Files {
         return files
     }
 
-    private static func readDirectory(_ field: ConfigurationValue) -> String? {
+    fileprivate static func readDirectory(_ field: ConfigurationValue, links: [String]? = nil) -> String? {
         let expected = "the absolute path of a directory"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/"), NameSyntax.isPrintable(text) else {
@@ -40,7 +40,7 @@ extension Route.Files {
             field.reportError("would expose all files on the host; name the directory to serve")
             return nil
         }
-        field.report.deferCheck(file: .directory(path), at: field)
+        field.report.deferCheck(file: .directory(path, links: links), at: field)
         return path
     }
 
@@ -80,5 +80,33 @@ extension Route.Files {
             types[name.hasPrefix(".") ? String(name.dropFirst()) : name] = type
         }
         return types
+    }
+}
+
+extension Route.ProtectedDirectory {
+    /// Parses `protected_files`; `files` is what the same route serves to everyone.
+    static func readAll(_ field: ConfigurationValue, beside files: Route.Files?) -> [Self] {
+        var all: [Self] = []
+        for entry in field.namedEntries("path prefixes and their directories", limit: Route.Files.maxDirectories) {
+            guard let directory = Route.Files.readDirectory(entry.field) else { continue }
+            let segments: [Substring] = entry.name.split(separator: "/")
+            guard entry.name.hasPrefix("/"), NameSyntax.isPrintable(entry.name), !segments.isEmpty,
+                !segments.contains(where: { $0 == "." || $0 == ".." || $0.contains("${") || $0.contains(";") })
+            else {
+                entry.reportErrorAtKey("must be a fixed path prefix below /, such as /protected/")
+                continue
+            }
+            let prefix: String = "/" + segments.joined(separator: "/")
+            guard !all.contains(where: { $0.prefix == prefix }) else {
+                entry.reportErrorAtKey("the prefix is given twice; keep one")
+                continue
+            }
+            // Requests for the prefix itself are rejected, but not those for the same files under another path.
+            if let root = files?.directory, (directory + "/").hasPrefix(root + "/"), directory != root + prefix {
+                entry.field.reportWarning("'files' also serves this directory to everyone; move it out of \(root)")
+            }
+            all.append(Self(prefix: prefix, directory: directory))
+        }
+        return all
     }
 }

@@ -140,7 +140,7 @@ struct RolloutValidator: Sendable {
     // MARK: Directories
 
     private static func staticFileDirectories(in configuration: Configuration) -> Set<String> {
-        Set(configuration.listeners.flatMap(\.routes).compactMap { $0.staticFiles?.directory })
+        Set(configuration.listeners.flatMap(\.routes).flatMap(\.servedDirectories))
     }
 
     /// Returns an error for each static file directory that is inaccessible.
