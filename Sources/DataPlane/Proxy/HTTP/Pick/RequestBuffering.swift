@@ -9,8 +9,6 @@ import Routing
 /// A small body stays in the client connection's input, and is later forwarded like any body that arrived before the
 /// backend connection. A large one becomes a ``SpooledBody``.
 enum RequestBuffering {
-    /// The maximum bytes that a body which is needed whole keeps in the client connection's input.
-    private static let maxBytesInInput: Int = 1 << 20
     /// The maximum bytes, with their chunked framing, that are buffered only to find a hash key.
     private static let maxBytesForHashKey: Int = 16 << 20
 
@@ -48,11 +46,6 @@ enum RequestBuffering {
         if pool.settings.isFastCGI, exchange.requestBodyReader.remainingContentLength == nil { return true }
         // A streaming gRPC call may wait for a response before it ends.
         return pool.settings.buffersRequests && (pool.settings.isFastCGI || exchange.connection.stream?.isGRPC != true)
-    }
-
-    /// Whether an incomplete body with this many bytes in the client connection's input must become a ``SpooledBody``.
-    static func needsSpool(_ exchange: Exchange, bufferedBytes: Int) -> Bool {
-        bufferedBytes > self.maxBytesInInput || !exchange.mayBuffer(bodyBytes: bufferedBytes, isOptional: true)
     }
 
     /// Starts buffering the request body, or returns false if it is to be forwarded immediately.
@@ -113,7 +106,7 @@ enum RequestBuffering {
                     && extras.bufferedBodyBytes <= self.maxBytesForHashKey)
         if wantsMore, needsWhole || exchange.mayBuffer(bodyBytes: extras.bufferedBodyBytes, isOptional: true) {
             extras.suspensionReason = .body(body)
-            if needsWhole, self.needsSpool(exchange, bufferedBytes: extras.bufferedBodyBytes) {
+            if needsWhole, extras.bufferedBodyBytes > Exchange.guaranteedBodyBytes {
                 return self.continueSpooling(SpooledBody.begin(for: exchange), of: exchange, for: pool)
             }
             _ = self.awaitMore(of: exchange, receivedBytes: body.payloadBytes, now: now)

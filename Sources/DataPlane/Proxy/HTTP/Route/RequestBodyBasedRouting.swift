@@ -6,6 +6,9 @@ import Routing
 
 /// Routes requests by their body, which is buffered until it is complete or its rest cannot change the route.
 enum RequestBodyBasedRouting {
+    /// The maximum bytes that wait in the client connection's input before the body becomes a ``SpooledBody``.
+    private static let maxBytesInInput: Int = 1 << 20
+
     /// Suspends a request whose route depends on its body.
     static func suspend(_ exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> RequestDestination {
         if let extras = exchange.extras, extras.isBodyInspected {
@@ -40,7 +43,9 @@ enum RequestBodyBasedRouting {
             if exchange.requestBodyReader.remainingContentLength ?? inspector.payloadBytes > self.maxSize(for: exchange)
             {
                 exchange.respond(.bodyTooLarge, now: now)
-            } else if RequestBuffering.needsSpool(exchange, bufferedBytes: inspector.scannedBytes) {
+            } else if inspector.scannedBytes > self.maxBytesInInput
+                || !exchange.mayBuffer(bodyBytes: inspector.scannedBytes, isOptional: true)
+            {
                 var moved = inspector
                 moved.forgetInput()
                 exchange.extras?.suspensionReason = .route(moved)

@@ -12,23 +12,19 @@ import Routing
 final class SpooledBody: @unchecked Sendable {
     /// The largest body that needs no disk while memory is available, sized to fit uploads from phones.
     static let maxBytesInMemory: Int = 16 << 20
-    private static let segmentBytes: Int = 64 << 10
-    /// The number of unwritten segments at which the client has to wait for the disk.
-    private static let maxBacklog: Int = 16
+    /// The number of unwritten bytes at which the client has to wait for the disk.
+    private static let maxBacklog: Int = 1 << 20
 
     /// The exchange, or nil once it no longer needs the body.
     private(set) var exchange: Exchange?
     /// The `Content-Length`, or nil for a chunked body.
     let declaredLength: Int?
-    /// The payload bytes received so far.
-    private(set) var length: Int = 0
     /// The trailer lines.
     private(set) var trailers: ByteBuffer = ByteBuffer()
     private(set) var isReading: Bool = false
     var sender: SpooledBodySender = SpooledBodySender()
-    private var segments: [ByteBuffer] = []
+    private(set) var segments: BodySegments = BodySegments()
     private var file: SpoolFile?
-    private var bytesInFile: Int = 0
     private var isWriting: Bool = false
     private var writeError: SpoolError?
     /// Continues a complete request that has to free its memory first.
@@ -48,12 +44,15 @@ final class SpooledBody: @unchecked Sendable {
         return body
     }
 
-    var bytesInMemory: Int { self.length - self.bytesInFile }
+    /// The payload bytes received so far.
+    var length: Int { self.segments.range.upperBound }
+    var bytesInMemory: Int { self.segments.range.count }
+    private var bytesInFile: Int { self.segments.range.lowerBound }
 
     /// Whether the client has to wait for the disk.
     var isBackedUp: Bool {
         guard self.isWriting, let exchange = self.exchange else { return false }
-        return self.segments.count >= Self.maxBacklog
+        return self.bytesInMemory >= Self.maxBacklog
             || !exchange.mayBuffer(bodyBytes: self.bytesInMemory, isOptional: true)
     }
 
@@ -65,7 +64,7 @@ final class SpooledBody: @unchecked Sendable {
 
     func release() {
         self.file?.cancelWrite()
-        (self.exchange, self.file, self.segments, self.onStored) = (nil, nil, [], nil)
+        (self.exchange, self.file, self.segments, self.onStored) = (nil, nil, BodySegments(), nil)
     }
 
     // MARK: Receiving
@@ -79,7 +78,7 @@ final class SpooledBody: @unchecked Sendable {
         }
         let result: BodyReader.Result = exchange.requestBodyReader.read(&input, as: .plain) { chunk in
             inspect(chunk)
-            self.append(chunk)
+            self.segments.append(chunk)
         } emitTrailer: {
             self.trailers.writeImmutableBuffer($0)
         }
@@ -100,19 +99,6 @@ final class SpooledBody: @unchecked Sendable {
         return false
     }
 
-    private func append(_ chunk: ByteBuffer) {
-        var rest: ByteBuffer = chunk
-        while let part = rest.readSlice(
-            length: min(rest.readableBytes, Self.segmentBytes - self.length % Self.segmentBytes)
-        ), part.readableBytes > 0 {
-            if self.length % Self.segmentBytes == 0 {
-                self.segments.append(ByteBufferAllocator().buffer(capacity: Self.segmentBytes))
-            }
-            self.segments[self.segments.count - 1].writeImmutableBuffer(part)
-            self.length += part.readableBytes
-        }
-    }
-
     /// Calls `next` once a complete body fits its pool's share of the request buffers, unless the request ends first.
     func whenStored(_ next: @escaping () -> Void) {
         guard let exchange = self.exchange else { return }
@@ -122,7 +108,7 @@ final class SpooledBody: @unchecked Sendable {
         self.store(for: exchange)
     }
 
-    /// Writes the full segments if the body needs the disk, and rejects the request if there is no room for it.
+    /// Writes the finished segments if the body needs the disk, and rejects the request if there is no room for it.
     private func store(for exchange: Exchange) {
         let hasRoom: Bool = self.onStored == nil && exchange.mayBuffer(bodyBytes: self.bytesInMemory)
         let isLarge: Bool = (self.declaredLength ?? self.length) > Self.maxBytesInMemory
@@ -130,11 +116,11 @@ final class SpooledBody: @unchecked Sendable {
             if !hasRoom || (isLarge && error != .noDirectory) { self.fail(error) }
             return
         }
-        let count: Int = self.bytesInMemory / Self.segmentBytes
         let needsDisk: Bool =
             isLarge || !hasRoom || self.file != nil
             || !exchange.mayBuffer(bodyBytes: self.bytesInMemory, isOptional: true)
-        if needsDisk, count > 0, !self.isWriting {
+        let finished: [ByteBuffer] = needsDisk && !self.isWriting ? self.segments.finished : []
+        if !finished.isEmpty {
             let owner: UploadSpool.Owner = UploadSpool.Owner(
                 client: exchange.connection.client.address?.clientNetwork,
                 pool: exchange.pool?.settings.name
@@ -143,8 +129,8 @@ final class SpooledBody: @unchecked Sendable {
             let expectedSize: Int = self.file == nil ? self.declaredLength ?? 0 : 0
             let file: SpoolFile = self.file ?? SpoolFile(in: exchange.worker.uploadSpool, for: owner)
             (self.file, self.isWriting) = (file, true)
-            file.append(Array(self.segments[..<count]), expectedSize: expectedSize) {
-                [eventLoop = exchange.worker.eventLoop] error in
+            file.append(finished, expectedSize: expectedSize) {
+                [eventLoop = exchange.worker.eventLoop, count = finished.count] error in
                 eventLoop.execute { self.writeEnded(segments: count, error) }
             }
         }
@@ -157,7 +143,6 @@ final class SpooledBody: @unchecked Sendable {
         (self.isWriting, self.writeError) = (false, error)
         if error == nil {
             self.segments.removeFirst(count)
-            self.bytesInFile += count * Self.segmentBytes
             exchange.updateRequestBufferCharge()
         }
         if let next = self.onStored.take() { return self.whenStored(next) }
@@ -176,20 +161,12 @@ final class SpooledBody: @unchecked Sendable {
 
     // MARK: Reading
 
-    /// Returns the rest of the segment at an offset, or nil if the offset is in the file.
-    func segment(at offset: Int) -> ByteBuffer? {
-        guard offset >= self.bytesInFile else { return nil }
-        var segment: ByteBuffer = self.segments[(offset - self.bytesInFile) / Self.segmentBytes]
-        segment.moveReaderIndex(forwardBy: offset % Self.segmentBytes)
-        return segment
-    }
-
     /// Reads a range of the payload, and passes it to `completion` unless the exchange has ended or the read fails.
     func read(_ range: Range<Int>, then completion: @escaping (ByteBuffer, Exchange) -> Void) {
         guard let exchange = self.exchange else { return }
         var tail: ByteBuffer = ByteBuffer()
         var offset: Int = max(range.lowerBound, self.bytesInFile)
-        while offset < range.upperBound, let segment = self.segment(at: offset) {
+        while offset < range.upperBound, let segment = self.segments.segment(at: offset) {
             offset += tail.writeBytes(segment.readableBytesView.prefix(range.upperBound - offset))
         }
         guard !range.isEmpty, range.lowerBound < self.bytesInFile, let file = self.file else {

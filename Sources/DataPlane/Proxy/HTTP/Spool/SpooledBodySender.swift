@@ -59,7 +59,7 @@ struct SpooledBodySender {
             guard sent < self.bytesPerIteration else {
                 return exchange.worker.eventLoop.execute { self.sendMore(of: body) }
             }
-            guard let segment = body.segment(at: offset) else {
+            guard let segment = body.segments.segment(at: offset) else {
                 return body.read(offset..<min(offset + self.bytesPerRead, body.length)) { bytes, exchange in
                     // Another attempt may have begun during the read.
                     if exchange.upstream === upstream, upstream.spooledBodyOffset == offset {
