@@ -16,6 +16,7 @@ private final class Relay: ConnectionDelegate, @unchecked Sendable {
     let sender: CInt
     let receiver: CInt
     var (copiedBytes, splicedBytes, maxQueuedBytes) = (0, 0, 0)
+    var (opaqueBytes, largestRead) = (Int.max, 0)
 
     static func run(_ body: (EpollEventLoop) async throws -> Void) async throws {
         let loop = try EpollEventLoop.start()
@@ -82,13 +83,18 @@ private final class Relay: ConnectionDelegate, @unchecked Sendable {
         }
     }
 
-    var spliceTarget: SocketConnection? { self.target }
-    func spliced(byteCount: Int) { self.splicedBytes += byteCount }
+    var forwardTarget: ForwardTarget? { ForwardTarget(self.target, opaqueBytes: self.opaqueBytes - self.splicedBytes) }
     func inputEnded() { self.target.endOutput() }
     func becameWritable() { self.source.read() }
     func connectionEnded(_ error: (any Error)?) {}
 
+    func spliced(byteCount: Int) {
+        self.splicedBytes += byteCount
+        self.largestRead = max(self.largestRead, byteCount)
+    }
+
     func received(_ bytes: ByteBuffer) {
+        self.largestRead = max(self.largestRead, bytes.readableBytes)
         self.copiedBytes += bytes.readableBytes
         self.target.send(bytes)
     }
@@ -123,6 +129,43 @@ private final class Relay: ConnectionDelegate, @unchecked Sendable {
                 }
             }
         }
+    }
+
+    @Test("no byte beyond the opaque ones is spliced")
+    func opaqueBytes() async throws {
+        try await Relay.run { loop in
+            let relay = try Relay(on: loop)
+            let bytes = (0..<30_000).map { UInt8($0 % 251) }
+            relay.opaqueBytes = 20_000
+            relay.write(bytes)
+            try await relay.start(isBulk: true)
+            let isIntact = try await relay.transfer([]) == bytes
+            let spliced = try await relay.onLoop { $0.splicedBytes }
+            #expect(isIntact && (1...20_000).contains(spliced))
+        }
+    }
+
+    @Test("reads shrink to the room in the receiver's socket", arguments: [0, Int.max])
+    func limitedReads(opaqueBytes: Int) async throws {
+        try await Relay.run { loop in
+            let relay = try Relay(on: loop)
+            var size: CInt = 4_096
+            setsockopt(relay.target.socket, SOL_SOCKET, SO_SNDBUF, &size, 4)
+            relay.opaqueBytes = opaqueBytes
+            let bytes = [UInt8](repeating: 7, count: 60_000)
+            relay.write(bytes)
+            try await relay.start(isBulk: true)
+            let isIntact = try await relay.transfer([]) == bytes
+            let largest = try await relay.onLoop { $0.largestRead }
+            #expect(isIntact && largest <= SocketConnection.minBulkReadBytes)
+        }
+    }
+
+    @Test("a short remainder does not keep its receive buffer", arguments: [1_000, 100_000])
+    func compaction(count: Int) {
+        var bytes = ByteBuffer(repeating: 7, count: SocketReceiveBuffers.maxReadBytes)
+        bytes.moveReaderIndex(to: bytes.writerIndex - count)
+        #expect(bytes.compacted == bytes && bytes.compacted.storageCapacity <= 2 * count)
     }
 
     @Test("small messages are copied, and no pipe stays open", arguments: [false, true])

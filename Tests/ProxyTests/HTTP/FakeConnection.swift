@@ -14,6 +14,8 @@ final class FakeConnection: Connection {
     private(set) var bytes: [UInt8] = []
     /// The simulated number of unacknowledged bytes in the socket's send buffer.
     var bytesInKernel = 0
+    /// The peer's bytes that went to another connection without the node seeing them.
+    private(set) var splicedBytes = 0
     /// Whether the node has half-closed the connection.
     private(set) var isOutputEnded = false
     private(set) var isClosed = false
@@ -99,7 +101,7 @@ final class FakeConnection: Connection {
             self.delegate?.outputEnded()
         } else if self.isReadRequested, !self.waiting.isEmpty {
             self.isReadRequested = false
-            self.delegate?.received(self.waiting.removeFirst())
+            self.spliceOrDeliver(self.waiting.removeFirst())
             if !self.isClosed { self.delegate?.readCompleted() }
         } else if self.isReadRequested, self.hasFinished, !self.isFinishReported {
             self.isFinishReported = true
@@ -110,6 +112,15 @@ final class FakeConnection: Connection {
             return false
         }
         return true
+    }
+
+    private func spliceOrDeliver(_ bytes: ByteBuffer) {
+        guard bytes.readableBytes >= SocketConnection.minBulkReadBytes, let target = self.delegate?.forwardTarget,
+            bytes.readableBytes <= target.opaqueBytes, target.connection is FakeConnection
+        else { return self.delegate?.received(bytes) ?? () }
+        self.splicedBytes += bytes.readableBytes
+        target.connection.send(bytes)
+        self.delegate?.spliced(byteCount: bytes.readableBytes)
     }
 
     // MARK: Node actions

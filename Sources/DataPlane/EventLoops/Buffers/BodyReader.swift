@@ -94,6 +94,28 @@ package struct BodyReader {
     /// The remaining bytes of `Content-Length`, or nil with other framing.
     package var remainingContentLength: UInt64? { if case .length(let length) = self.framing { length } else { nil } }
 
+    /// The number of upcoming payload bytes that the reader need not see.
+    package var opaqueBytes: Int {
+        switch self.framing {
+        case .length(let left): Int(clamping: left)
+        case .webSocket(let frames): Int(clamping: frames.remainingPayload)
+        case .untilClose: .max
+        case .none, .chunked: 0
+        }
+    }
+
+    /// Counts up to ``opaqueBytes`` bytes as read.
+    package mutating func skip(_ count: Int) {
+        self.payloadBytes &+= UInt64(count)
+        switch self.framing {
+        case .length(let left): self.framing = left == count ? .none : .length(left - UInt64(count))
+        case .webSocket(var frames):
+            frames.skipPayload(count)
+            self.framing = .webSocket(frames)
+        case .none, .chunked, .untilClose: break
+        }
+    }
+
     /// Sets the rules for trailers; to be called before the body is read.
     package mutating func setTrailerRules(_ rules: TrailerRules) {
         if case .chunked(var decoder) = self.framing {

@@ -50,6 +50,14 @@ package struct OutputQueue {
         self.laterBuffers[self.laterBuffers.count - 1].writeImmutableBuffer(bytes)
     }
 
+    /// Lets go of the receive buffers of which little is left to send.
+    mutating func compact() {
+        self.firstBuffer = self.firstBuffer?.compacted
+        for index in self.nextBufferIndex..<self.laterBuffers.count {
+            self.laterBuffers[index] = self.laterBuffers[index].compacted
+        }
+    }
+
     /// The result of one system call that sends queued bytes.
     enum SendResult {
         /// The kernel accepted all bytes.

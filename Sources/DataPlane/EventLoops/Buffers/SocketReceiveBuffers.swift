@@ -43,10 +43,10 @@ final class SocketReceiveBuffers {
         case failure(CInt)
     }
 
-    /// Reads from a socket once.
-    func receive(from socket: CInt) -> ReadResult {
+    /// Reads from a socket once; `limit` is at most ``maxReadBytes``.
+    func receive(upTo limit: Int, from socket: CInt) -> ReadResult {
         if self.isLargeBufferShared { self.ensureUniqueLargeBuffer() }
-        let count = recv(socket, self.largeBufferStorage, Self.maxReadBytes, CInt(MSG_DONTWAIT))
+        let count = recv(socket, self.largeBufferStorage, limit, CInt(MSG_DONTWAIT))
         guard count > 0 else { return count == 0 ? .end : .failure(errno) }
         guard count <= Self.maxBytesCopiedToSmallBuffer else {
             self.isLargeBufferShared = true
@@ -82,5 +82,14 @@ final class SocketReceiveBuffers {
             }
         }
         self.largeBuffer = self.allocator.buffer(capacity: Self.maxReadBytes)
+    }
+}
+
+extension ByteBuffer {
+    /// The same bytes, copied if they would tie up a receive buffer that they do not half fill.
+    var compacted: ByteBuffer {
+        let size: Int = SocketReceiveBuffers.maxReadBytes
+        guard self.storageCapacity == size, self.readableBytes <= size / 2 else { return self }
+        return self.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
     }
 }

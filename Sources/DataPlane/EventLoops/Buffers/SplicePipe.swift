@@ -59,10 +59,8 @@ final class SplicePipe {
         code == EPERM || code == ENOSYS || code == EINVAL || code == ENOMEM
     }
 
-    /// Moves received bytes into the pipe; returns their number, or -1 with `errno` set.
-    func fill(from socket: CInt) -> Int {
-        self.splice(SocketReceiveBuffers.maxReadBytes, from: socket, to: self.ends?.write ?? -1)
-    }
+    /// Moves up to `count` received bytes into the pipe; returns their number, or -1 with `errno` set.
+    func fill(_ count: Int, from socket: CInt) -> Int { self.splice(count, from: socket, to: self.ends?.write ?? -1) }
 
     /// Sends up to `count` bytes from the pipe; returns their number, or -1 with `errno` set.
     func send(_ count: Int, to socket: CInt) -> Int { self.splice(count, from: self.ends?.read ?? -1, to: socket) }

@@ -22,6 +22,12 @@ struct WebSocketFrameTracker {
 
     var hasSeenCloseFrame: Bool { self.state == .closed }
 
+    /// The bytes that are left of the current frame's payload.
+    var remainingPayload: UInt64 { if case .payload(let left) = self.state { left } else { 0 } }
+
+    /// Advances over at most ``remainingPayload`` bytes.
+    mutating func skipPayload(_ count: Int) { self.expectPayload(self.remainingPayload - UInt64(count)) }
+
     mutating func advance(over bytes: UnsafeRawBufferPointer) {
         var offset = 0
         while offset < bytes.count {
@@ -50,7 +56,7 @@ struct WebSocketFrameTracker {
                 self.state = .extendedLength(value: value << 8 | UInt64(byte), bytesLeft: left - 1)
             case .payload(let left):
                 consumed = Int(min(left, UInt64(bytes.count - offset)))
-                self.expectPayload(left - UInt64(consumed))
+                self.skipPayload(consumed)
             }
             offset += consumed
         }

@@ -65,6 +65,9 @@ open class Connection: SocketEventSource {
         return .sent(count)
     }
 
+    /// Returns an estimate of how many of `count` more bytes could be sent without queueing them.
+    open func reserveRoom(upTo count: Int) -> Int { count }
+
     /// Whether there are enqueued bytes that ``flush()`` would send.
     open var needsFlush: Bool { preconditionFailure("abstract") }
 
@@ -155,10 +158,10 @@ package protocol ConnectionDelegate: AnyObject {
     /// The event loop reuses their memory unless the buffer or a slice of it is retained.
     func received(_ bytes: ByteBuffer)
 
-    /// The connection on the same event loop to which received bytes may be forwarded without ``received(_:)``.
-    var spliceTarget: SocketConnection? { get }
+    /// Where the next received bytes go; asked before each read of a bulk transfer.
+    var forwardTarget: ForwardTarget? { get }
 
-    /// Bytes were received and written to ``spliceTarget``.
+    /// Bytes were received and written to ``forwardTarget``, without a call to ``received(_:)``.
     func spliced(byteCount: Int)
 
     /// All bytes for the last ``Connection/read()`` have been delivered, as with SwiftNIO's `channelReadComplete`.
@@ -197,7 +200,7 @@ extension ConnectionDelegate {
     package func connected() {}
     package func tlsEstablished(_ alpnProtocol: String?) {}
     package func userEventTriggered(_ event: Any) {}
-    package var spliceTarget: SocketConnection? { nil }
+    package var forwardTarget: ForwardTarget? { nil }
     package func spliced(byteCount: Int) {}
     package func readCompleted() {}
     package func writeProgressed() {}

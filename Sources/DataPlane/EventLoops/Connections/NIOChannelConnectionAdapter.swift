@@ -142,6 +142,8 @@ final class NIOChannelConnectionAdapter: Connection, ChannelInboundHandler, Remo
 
     override func requirePermit(_ permit: WritePermit) { self.socketConnection?.requirePermit(permit) }
 
+    override func reserveRoom(upTo count: Int) -> Int { self.socketConnection?.reserveRoom(upTo: count) ?? count }
+
     override var queuedBytes: Int { self.socketConnection?.queuedBytes ?? 0 }
 
     override var unacknowledgedBytes: Int { self.socketConnection?.unacknowledgedBytes ?? 0 }

@@ -6,10 +6,10 @@ extension SocketConnection {
     /// The maximum number of reads per event loop iteration, so that one fast connection does not delay others.
     private static let maxReadsPerIteration = 4
 
-    struct InputState {
-        /// The size in bytes from which a read indicates a bulk transfer.
-        private static let minBulkReadBytes: Int = 16_384
+    /// The size in bytes from which a read indicates a bulk transfer, and below which no read is limited.
+    static let minBulkReadBytes: Int = 16_384
 
+    struct InputState {
         /// Whether data or EOF may be available to read.
         var isReadable = false
         /// Whether the kernel has reported that EOF follows the received bytes.
@@ -36,7 +36,8 @@ extension SocketConnection {
         var isBulk: Bool { self.recentBulkReads != 0 }
 
         mutating func recordRead(byteCount: Int) {
-            self.recentBulkReads = (self.recentBulkReads & 1) << 1 | (byteCount >= Self.minBulkReadBytes ? 1 : 0)
+            let isLarge: Bool = byteCount >= SocketConnection.minBulkReadBytes
+            self.recentBulkReads = (self.recentBulkReads & 1) << 1 | (isLarge ? 1 : 0)
         }
 
         /// Updates the state from epoll events.
@@ -63,15 +64,19 @@ extension SocketConnection {
     }
 
     private func readOnce() {
-        if self.input.isBulk, self.spliceOnce() { return }
-        switch self.loop.inputBuffers.receive(from: self.socket) {
+        var limit: Int = SocketReceiveBuffers.maxReadBytes
+        if self.input.isBulk, let target = self.delegate?.forwardTarget {
+            // Even a full socket is offered more, because the kernel enlarges only a send buffer that has overflowed.
+            limit = max(Self.minBulkReadBytes, target.connection.reserveRoom(upTo: limit))
+            if self.splice(upTo: limit, to: target) { return }
+        }
+        switch self.loop.inputBuffers.receive(upTo: limit, from: self.socket) {
         case .bytes(let bytes):
             self.input.isReadPending = false
             self.input.recordRead(byteCount: bytes.readableBytes)
             self.limitReceiveBuffer(after: bytes.readableBytes)
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).
-            let isSocketDrained =
-                bytes.readableBytes < SocketReceiveBuffers.maxReadBytes && !self.input.shortReadMayLeaveData
+            let isSocketDrained = bytes.readableBytes < limit && !self.input.shortReadMayLeaveData
             if isSocketDrained { self.input.isReadable = false }
             if self.input.delaysAcknowledgement, !self.input.isEOFPending {
                 // Stop delaying ACKs, or a backend that writes head and body separately with Nagle's algorithm would

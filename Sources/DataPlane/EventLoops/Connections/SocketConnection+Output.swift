@@ -21,6 +21,17 @@ extension SocketConnection {
         /// Whether the socket's write side is closed.
         var isClosed = false
         var bufferCap: SocketBufferCap = SocketBufferCap()
+        /// The bytes that were free in the kernel's buffer when it was last asked, less those reserved since.
+        var room: Int32 = 0
+
+        /// Reserves up to `count` bytes of the kernel's buffer, and asks the kernel only if too few are known to be free.
+        mutating func reserveRoom(upTo count: Int, in socket: CInt) -> Int {
+            guard !self.isSendBufferFull else { return 0 }
+            if self.room < count { self.room = Int32(clamping: StreamSocket.sendRoom(of: socket) ?? count) }
+            let reserved: Int = min(count, Int(self.room))
+            self.room -= Int32(reserved)
+            return reserved
+        }
     }
 
     /// The kind of close to perform once all bytes are sent.
@@ -182,7 +193,8 @@ extension SocketConnection {
     ///
     /// This is done on demand, since most connections never fill their send buffer.
     private func awaitWritability() {
-        self.output.isSendBufferFull = true
+        (self.output.isSendBufferFull, self.output.room) = (true, 0)
+        self.output.queue.compact()
         self.checkHighWatermark()
         guard !self.output.watchesWritability else { return }
         self.output.watchesWritability = true

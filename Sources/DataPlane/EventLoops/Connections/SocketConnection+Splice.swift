@@ -6,14 +6,15 @@ import NIOCore
 /// Bytes that the receiving socket does not accept at once go to its output queue, so backpressure and closing work as
 /// they do for copied bytes.
 extension SocketConnection {
-    /// Forwards one read to the delegate's ``ConnectionDelegate/spliceTarget``; returns false if the caller has to copy.
+    /// Forwards one read of at most `limit` bytes; returns false if the caller has to copy.
     @inline(never)
-    func spliceOnce() -> Bool {
+    func splice(upTo limit: Int, to forward: ForwardTarget) -> Bool {
         let pipe: SplicePipe = self.loop.splicePipe
-        guard let target = self.delegate?.spliceTarget, self.supportsSplice, target.supportsSplice,
+        guard forward.opaqueBytes >= Self.minBulkReadBytes, let target = forward.connection as? SocketConnection,
+            self.supportsSplice, target.supportsSplice,
             target.queuedBytes == 0, target.acceptsWrites, !target.isConnecting, pipe.prepare(on: self.loop)
         else { return false }
-        let count: Int = pipe.fill(from: self.socket)
+        let count: Int = pipe.fill(min(limit, forward.opaqueBytes), from: self.socket)
         // At urgent data, splice(2) can return 0 before the end of the input. Only recv(2) can tell the two apart.
         guard count > 0 else { return count < 0 && self.handleSpliceReadError(errno) }
         // A short read may mean that the pipe is full, so the socket still counts as readable.

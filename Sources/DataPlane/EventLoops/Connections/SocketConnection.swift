@@ -11,6 +11,9 @@ package import NIOCore
 ///
 /// Confined to its event loop.
 package final class SocketConnection: Connection, @unchecked Sendable {
+    /// The default ``Connection/highWatermark``, which is low because the kernel's buffer keeps the receiver busy.
+    private static let maxQueuedBytes: Int32 = 32_768
+
     let loop: EpollEventLoop
     /// The socket's file descriptor, or -1 before it is opened and after it is closed.
     package private(set) var socket: CInt
@@ -54,6 +57,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.loop = loop
         self.onClose = whenClosed
         super.init()
+        self.highWatermark = Self.maxQueuedBytes
         self.input.shortReadMayLeaveData = client == nil
     }
 
@@ -73,6 +77,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.remotePort = UInt16(clamping: address.port ?? 0)
         self.loop = loop
         super.init()
+        self.highWatermark = Self.maxQueuedBytes
         do throws(IOError) {
             self.socket = try StreamSocket.connect(
                 to: address,
@@ -213,9 +218,12 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         assert(self.loop.isOnLoopThread)
         self.sendBatchedWriteIfAny()
         guard self.acceptsWrites else { return }
-        self.output.queue.append(bytes, isReceiverSlow: self.output.isSendBufferFull)
-        if self.output.isSendBufferFull { self.checkHighWatermark() }
+        guard self.output.isSendBufferFull else { return self.output.queue.append(bytes, isReceiverSlow: false) }
+        self.output.queue.append(bytes.compacted, isReceiverSlow: true)
+        self.checkHighWatermark()
     }
+
+    package override func reserveRoom(upTo count: Int) -> Int { self.output.reserveRoom(upTo: count, in: self.socket) }
 
     package override func flush() {
         assert(self.loop.isOnLoopThread)

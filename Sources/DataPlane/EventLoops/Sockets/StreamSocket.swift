@@ -106,6 +106,16 @@ package enum StreamSocket {
         self.tcpInfo(of: socket).map { Int($0.tcpi_unacked) }
     }
 
+    /// Returns the free bytes in a socket's send buffer.
+    static func sendRoom(of socket: CInt) -> Int? {
+        // SO_MEMINFO and its fields, which Glibc does not declare. Unix sockets use only `allocated`.
+        let (option, allocated, size, queued): (CInt, Int, Int, Int) = (55, 2, 3, 5)
+        var fields: SIMD8<UInt32> = .zero
+        var length: socklen_t = socklen_t(MemoryLayout.size(ofValue: fields))
+        guard getsockopt(socket, SOL_SOCKET, option, &fields, &length) == 0 else { return nil }
+        return max(0, Int(fields[size]) - Int(max(fields[allocated], fields[queued])))
+    }
+
     /// Whether sent segments are unacknowledged, and no acknowledgement of any kind has come for some seconds.
     static func isPeerUnresponsive(_ socket: CInt) -> Bool {
         self.tcpInfo(of: socket).map { $0.tcpi_unacked > 0 && $0.tcpi_last_ack_recv > 5_000 } ?? false

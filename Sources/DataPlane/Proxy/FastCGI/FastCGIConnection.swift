@@ -100,6 +100,8 @@ final class FastCGIConnection: Connection, @unchecked Sendable {
         self.isWritable = self.socket.isWritable
     }
 
+    override func reserveRoom(upTo count: Int) -> Int { self.socket.reserveRoom(upTo: count) }
+
     override var needsFlush: Bool { self.socket.needsFlush }
     override var queuedBytes: Int { self.socket.queuedBytes }
     override var unacknowledgedBytes: Int { self.socket.unacknowledgedBytes }
@@ -185,6 +187,10 @@ extension FastCGIConnection: ConnectionDelegate {
             self.delegate?.received(output)
         }
         if hasEnded, !self.isClosed { self.delegate?.inputEnded() }
+    }
+
+    var forwardTarget: ForwardTarget? {
+        self.delegate?.forwardTarget.map { ForwardTarget($0.connection, opaqueBytes: 0) }
     }
 
     func readCompleted() {

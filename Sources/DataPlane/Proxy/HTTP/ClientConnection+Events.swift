@@ -42,6 +42,10 @@ extension ClientConnection: ConnectionDelegate {
         }
     }
 
+    var forwardTarget: ForwardTarget? { self.exchange?.requestTarget }
+
+    func spliced(byteCount: Int) { self.exchange?.requestBytesSpliced(byteCount) }
+
     func readCompleted() {
         self.exchange?.flushBackend()
         self.readMore()

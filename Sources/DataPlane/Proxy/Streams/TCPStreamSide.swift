@@ -74,7 +74,7 @@ final class TCPStreamSide: ConnectionDelegate {
         }
     }
 
-    var spliceTarget: SocketConnection? { self.otherSide?.connection as? SocketConnection }
+    var forwardTarget: ForwardTarget? { self.otherSide.map { ForwardTarget($0.connection, opaqueBytes: .max) } }
 
     func spliced(byteCount: Int) { self.stream?.bytesForwarded(byteCount, from: self.side) }
 

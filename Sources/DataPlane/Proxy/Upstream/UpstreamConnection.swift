@@ -263,6 +263,13 @@ extension UpstreamConnection: ConnectionDelegate {
         }
     }
 
+    var forwardTarget: ForwardTarget? { self.exchange?.upstream === self ? self.exchange?.responseTarget : nil }
+
+    func spliced(byteCount: Int) {
+        self.isReading = true
+        self.exchange?.responseBytesSpliced(byteCount, from: self)
+    }
+
     func readCompleted() {
         self.exchange?.responseReadComplete()
         self.isReading = false
