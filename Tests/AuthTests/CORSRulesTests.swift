@@ -1,3 +1,4 @@
+import HTTPWire
 import Testing
 
 @testable import Auth
@@ -18,7 +19,9 @@ struct CORSRulesTests {
         #expect(CORSOriginPattern("https://App.example.com").matches(Array("https://app.example.com".utf8)))
     }
 
-    private func text(_ lines: [CORSRules.Line]) -> [String] { lines.map { "\($0.name): \($0.value)" } }
+    private func text(_ lines: [UInt8]) -> [String] {
+        String(decoding: lines, as: UTF8.self).split(separator: "\r\n").map(String.init)
+    }
 
     @Test("a response echoes an allowed origin")
     func responses() {
@@ -28,12 +31,12 @@ struct CORSRulesTests {
             allowsCredentials: true
         )
         #expect(
-            self.text(rules.responseHeaders(forOrigin: Array("https://a.example".utf8))) == [
+            self.text(rules.responseHeaders(forOrigin: UnsafeRawBufferPointer("https://a.example"))) == [
                 "Access-Control-Allow-Origin: https://a.example", "Access-Control-Allow-Credentials: true",
                 "Vary: Origin", "Access-Control-Expose-Headers: x-total",
             ]
         )
-        #expect(self.text(rules.responseHeaders(forOrigin: Array("https://b.example".utf8))) == ["Vary: Origin"])
+        #expect(self.text(rules.responseHeaders(forOrigin: UnsafeRawBufferPointer("https://b.example"))) == ["Vary: Origin"])
         #expect(self.text(rules.responseHeaders(forOrigin: nil)) == ["Vary: Origin"])
         let open = CORSRules(allowedOrigins: nil, allowsCredentials: true)
         #expect(self.text(open.responseHeaders(forOrigin: nil)) == ["Access-Control-Allow-Origin: *"])
@@ -47,11 +50,11 @@ struct CORSRulesTests {
             allowedMethods: ["GET", "PUT"],
             maxAgeSeconds: 600
         )
-        let (put, names) = (Array("PUT".utf8), Array("x-a,x-b".utf8))
+        let (put, names) = (UnsafeRawBufferPointer("PUT"), UnsafeRawBufferPointer("x-a,x-b"))
         #expect(
             self.text(
                 rules.preflightHeaders(
-                    forOrigin: Array("https://a.example".utf8),
+                    forOrigin: UnsafeRawBufferPointer("https://a.example"),
                     requestedMethod: put,
                     requestedHeaders: names
                 )
@@ -63,7 +66,7 @@ struct CORSRulesTests {
         #expect(
             self.text(
                 rules.preflightHeaders(
-                    forOrigin: Array("https://b.example".utf8),
+                    forOrigin: UnsafeRawBufferPointer("https://b.example"),
                     requestedMethod: put,
                     requestedHeaders: names
                 )

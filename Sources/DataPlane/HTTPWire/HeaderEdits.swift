@@ -21,6 +21,8 @@ package final class HeaderEdits: Sendable {
     /// Serialized header lines to append.
     let appendedHeaderLines: [UInt8]
 
+    package var addedByteCount: Int { self.appendedHeaderLines.count }
+
     /// Creates header edits.
     ///
     /// - Parameters:
@@ -38,44 +40,42 @@ package final class HeaderEdits: Sendable {
             droppedNames: droppedNames,
             variants: variants,
             cookies: cookies,
-            lines: lines.map { ($0.name, Array($0.value.utf8)) },
-            after: nil
+            adding: lines.map { ($0.name, Array($0.value.utf8)) }
         )
     }
 
-    /// Creates header edits that append their header lines after those of `first`.
-    private init(
-        droppedNames: [String],
-        variants: HeaderNameSpellingMatcher?,
-        cookies: CookieNameSet?,
-        lines: [(name: String, value: [UInt8])],
-        after first: HeaderEdits?
+    /// Creates header edits whose values need not be UTF-8.
+    package init(
+        droppedNames: [String] = [],
+        variants: HeaderNameSpellingMatcher? = nil,
+        cookies: CookieNameSet? = nil,
+        adding lines: [(name: String, value: [UInt8])]
     ) {
-        self.droppedNames = droppedNames.map { Array($0.lowercased().utf8) }
+        self.droppedNames = droppedNames.map { $0.withBytes { $0.map(ASCII.lowercased) } }
         self.droppedNameVariants = variants
         self.droppedCookies = cookies
         var known = KnownHeaderSet()
-        for name in self.droppedNames where !name.isEmpty {
-            let header = name.withUnsafeBytes { bytes in
-                bytes.baseAddress.map {
-                    KnownHeader.lookUpName(in: $0, at: 0, length: bytes.count, bufferEnd: bytes.count)
-                } ?? .other
-            }
+        for name in self.droppedNames {
+            let header: KnownHeader = name.withUnsafeBytes { KnownHeader($0) }
             if header != .other { known.insert(header) }
         }
         self.nameLengthFilter = HeaderNameLengthBitmap(self.droppedNames)
-        self.dropsAllHeaders = self.droppedNames.contains([UInt8(ascii: "*")])
+        self.dropsAllHeaders = droppedNames.contains("*")
         // When all headers are removed (`*`), list Cookie explicitly, because it is written separately if Apus strips
         // its own cookie from it.
         if self.dropsAllHeaders { known.insert(.cookie) }
         self.droppedKnownHeaders = known
-        let names = droppedNames + lines.map(\.name)
-        self.modifiesHSTS =
-            first?.modifiesHSTS == true || names.contains { $0.lowercased() == "strict-transport-security" }
-        self.modifiesDate = first?.modifiesDate == true || names.contains { $0.lowercased() == "date" }
-        self.appendedHeaderLines =
-            (first?.appendedHeaderLines ?? [])
-            + lines.flatMap { Array("\($0.name): ".utf8) + $0.value + Array("\r\n".utf8) }
+        var text: [UInt8] = []
+        text.reserveCapacity(lines.reduce(0) { $0 + $1.name.utf8.count + $1.value.count + 4 })
+        for line in lines {
+            line.name.withBytes { name in
+                known.insert(KnownHeader(name))
+                line.value.withUnsafeBytes { text.appendHeader(name, $0) }
+            }
+        }
+        self.modifiesHSTS = known.contains(.strictTransportSecurity)
+        self.modifiesDate = known.contains(.date)
+        self.appendedHeaderLines = text
     }
 
     /// Copies the header edits in `changes`, with `lines` as the header lines to append.
@@ -92,11 +92,11 @@ package final class HeaderEdits: Sendable {
     }
 
     /// Concatenates two sets of edits.
-    fileprivate init(_ first: HeaderEdits, _ second: HeaderEdits) {
-        self.droppedNames = first.droppedNames + second.droppedNames
+    private init(_ first: HeaderEdits, _ second: HeaderEdits) {
+        self.droppedNames = first.droppedNames.isEmpty ? second.droppedNames : first.droppedNames + second.droppedNames
         self.droppedNameVariants = first.droppedNameVariants ?? second.droppedNameVariants
         self.droppedCookies = first.droppedCookies ?? second.droppedCookies
-        self.nameLengthFilter = HeaderNameLengthBitmap(self.droppedNames)
+        self.nameLengthFilter = first.nameLengthFilter.union(second.nameLengthFilter)
         self.dropsAllHeaders = first.dropsAllHeaders || second.dropsAllHeaders
         self.droppedKnownHeaders = first.droppedKnownHeaders.union(second.droppedKnownHeaders)
         self.modifiesHSTS = first.modifiesHSTS || second.modifiesHSTS
@@ -104,26 +104,8 @@ package final class HeaderEdits: Sendable {
         self.appendedHeaderLines = first.appendedHeaderLines + second.appendedHeaderLines
     }
 
-    /// Extends existing edits.
-    ///
-    /// - Parameters:
-    ///   - changes: The existing edits, if any.
-    ///   - dropped: More header names to remove, case-insensitive.
-    ///   - lines: Headers to append. Names and values must not contain CR or LF.
-    package convenience init(
-        _ changes: HeaderEdits?,
-        dropping dropped: [String],
-        adding lines: [(name: String, value: [UInt8])]
-    ) {
-        let before = (changes?.droppedNames ?? []).map { String(decoding: $0, as: UTF8.self) }
-        self.init(
-            droppedNames: before + dropped,
-            variants: changes?.droppedNameVariants,
-            cookies: changes?.droppedCookies,
-            lines: lines,
-            after: changes
-        )
-    }
+    /// Returns these edits, preceded by any earlier ones.
+    package func applied(after earlier: HeaderEdits?) -> HeaderEdits { earlier.map { HeaderEdits($0, self) } ?? self }
 
     /// Whether these edits remove the given header from the message.
     func dropsHeader(_ header: HeaderField, of base: UnsafeRawPointer) -> Bool {
@@ -139,6 +121,7 @@ package final class HeaderEdits: Sendable {
 
     /// Whether the edits both remove and add the named header (case-insensitive).
     func replacesHeader(_ name: String) -> Bool {
+        guard self.nameLengthFilter.mayContain(nameLength: name.utf8.count) else { return false }
         let name = Array(name.lowercased().utf8)
         guard self.droppedNames.contains(name) else { return false }
         return self.appendedHeaderLines.split(separator: Octet.lineFeed).contains { line in
@@ -268,7 +251,7 @@ package final class UpstreamRequestChanges: Sendable {
 
     /// Appends header edits to existing changes.
     package init(_ changes: UpstreamRequestChanges?, followedBy headers: HeaderEdits) {
-        self.headerEdits = changes?.headerEdits.map { HeaderEdits($0, headers) } ?? headers
+        self.headerEdits = headers.applied(after: changes?.headerEdits)
         self.dropsCookies = changes?.dropsCookies == true || headers.droppedCookies != nil
         self.replacementHost = changes?.replacementHost ?? []
         self.pathRewrite = changes?.pathRewrite

@@ -21,13 +21,17 @@ package struct HeaderNameSet: Sendable {
 
     package func contains(_ name: UnsafeRawBufferPointer) -> Bool {
         guard self.nameLengthFilter.mayContain(nameLength: name.count) else { return false }
-        return self.names.contains { wanted in
-            guard wanted.count == name.count else { return false }
-            for index in 0..<name.count where Self.foldingCaseAndSeparators(name[index]) != wanted[index] {
-                return false
-            }
-            return true
+        return self.names.contains { $0.count == name.count && $0.withUnsafeBytes { Self.areEquivalent($0, name) } }
+    }
+
+    /// Whether a set treats two names as the same.
+    package static func areEquivalent(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
+        guard left.count == right.count else { return false }
+        for index in 0..<left.count
+        where Self.foldingCaseAndSeparators(left[index]) != Self.foldingCaseAndSeparators(right[index]) {
+            return false
         }
+        return true
     }
 
     package func union(_ others: Self) -> Self {
@@ -53,6 +57,12 @@ struct HeaderNameLengthBitmap: Sendable {
 
     /// Returns false if no header name in the set is `nameLength` bytes long.
     func mayContain(nameLength: Int) -> Bool { self.bits & Self.bitForLength(nameLength) != 0 }
+
+    func union(_ other: Self) -> Self {
+        var result: Self = self
+        result.bits |= other.bits
+        return result
+    }
 
     private static func bitForLength(_ length: Int) -> UInt64 { 1 &<< UInt64(truncatingIfNeeded: min(length, 63)) }
 }

@@ -20,7 +20,7 @@ import Testing
         func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
             self.requestCount += 1
             context.state(TestState.self).filter = self
-            context.changeResponseHeaders(ResponseHeaderChanges(addedHeaders: [("X-Early", Array("1".utf8))]))
+            context.changeResponseHeaders(HeaderEdits(adding: [("X-Early", Array("1".utf8))]))
             return self.result
         }
     }

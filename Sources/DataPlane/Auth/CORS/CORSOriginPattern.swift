@@ -18,7 +18,7 @@ package struct CORSOriginPattern: Sendable, Equatable {
     }
 
     package func matches(_ origin: some Collection<UInt8>) -> Bool {
-        guard let suffix else { return origin.elementsEqual(prefix) }
+        guard let suffix else { return origin.count == prefix.count && origin.elementsEqual(prefix) }
         guard origin.count > prefix.count + suffix.count, origin.starts(with: prefix),
             origin.suffix(suffix.count).elementsEqual(suffix)
         else { return false }

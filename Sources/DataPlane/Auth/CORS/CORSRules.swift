@@ -1,8 +1,7 @@
-/// A CORS policy (Fetch standard) and the response headers that express it.
-package struct CORSRules: Sendable, Equatable {
-    /// A response header.
-    package typealias Line = (name: String, value: String)
+import HTTPWire
 
+/// A CORS policy (Fetch standard) and the serialized response headers that express it.
+package struct CORSRules: Sendable, Equatable {
     /// The CORS response headers.
     ///
     /// They are stripped from backend responses when the proxy handles CORS.
@@ -13,11 +12,12 @@ package struct CORSRules: Sendable, Equatable {
 
     /// The allowed origins; nil allows all.
     private let allowedOrigins: [CORSOriginPattern]?
-    private let allowedMethods: [String]
-    private let allowedHeaders: [String]
-    private let exposedHeaders: [String]
     private let allowsCredentials: Bool
-    private let maxAgeSeconds: Int?
+    // The lines that are the same for all requests; empty if their setting is.
+    private let allowMethodsLine: [UInt8]
+    private let allowHeadersLine: [UInt8]
+    private let exposeHeadersLine: [UInt8]
+    private let maxAgeLine: [UInt8]
 
     /// Creates a CORS policy.
     ///
@@ -36,22 +36,23 @@ package struct CORSRules: Sendable, Equatable {
         allowsCredentials: Bool = false,
         maxAgeSeconds: Int? = nil
     ) {
+        func line(_ name: String, _ values: [String]) -> [UInt8] {
+            values.isEmpty ? [] : Array("Access-Control-\(name): \(values.joined(separator: ", "))\r\n".utf8)
+        }
         self.allowedOrigins = allowedOrigins
-        self.allowedMethods = allowedMethods
-        self.allowedHeaders = allowedHeaders
-        self.exposedHeaders = exposedHeaders
-        self.allowsCredentials = allowsCredentials && allowedOrigins != nil
-        self.maxAgeSeconds = maxAgeSeconds
+        self.allowsCredentials = allowsCredentials
+        self.allowMethodsLine = line("Allow-Methods", allowedMethods)
+        self.allowHeadersLine = line("Allow-Headers", allowedHeaders)
+        self.exposeHeadersLine = line("Expose-Headers", exposedHeaders)
+        self.maxAgeLine = line("Max-Age", maxAgeSeconds.map { ["\($0)"] } ?? [])
     }
 
     /// The CORS headers for a response to a request with this optional `Origin`.
-    package func responseHeaders(forOrigin origin: [UInt8]?) -> [Line] {
-        var lines = allowOriginHeaders(for: origin)
+    package func responseHeaders(forOrigin origin: UnsafeRawBufferPointer?) -> [UInt8] {
+        var lines: [UInt8] = allowOriginHeaders(for: origin)
         let isAllowed = !lines.isEmpty
-        if allowedOrigins != nil { lines.append(("Vary", "Origin")) }
-        if isAllowed, !exposedHeaders.isEmpty {
-            lines.append(("Access-Control-Expose-Headers", exposedHeaders.joined(separator: ", ")))
-        }
+        if allowedOrigins != nil { lines.append(literal: "Vary: Origin\r\n") }
+        if isAllowed { lines += exposeHeadersLine }
         return lines
     }
 
@@ -63,34 +64,33 @@ package struct CORSRules: Sendable, Equatable {
     ///   - names: Its `Access-Control-Request-Headers`, if any.
     /// - Returns: The headers. If they do not allow the request, the browser does not send it.
     package func preflightHeaders(
-        forOrigin origin: [UInt8],
-        requestedMethod method: [UInt8],
-        requestedHeaders names: [UInt8]?
-    ) -> [Line] {
-        var lines = allowOriginHeaders(for: origin)
+        forOrigin origin: UnsafeRawBufferPointer,
+        requestedMethod method: UnsafeRawBufferPointer,
+        requestedHeaders names: UnsafeRawBufferPointer?
+    ) -> [UInt8] {
+        var lines: [UInt8] = allowOriginHeaders(for: origin)
         if !lines.isEmpty {
-            let wanted = String(decoding: method, as: UTF8.self)
-            lines.append(
-                (
-                    "Access-Control-Allow-Methods",
-                    allowedMethods.isEmpty ? wanted : allowedMethods.joined(separator: ", ")
-                )
-            )
-            if !allowedHeaders.isEmpty {
-                lines.append(("Access-Control-Allow-Headers", allowedHeaders.joined(separator: ", ")))
-            } else if let names {
-                lines.append(("Access-Control-Allow-Headers", String(decoding: names, as: UTF8.self)))
-            }
-            if let maxAgeSeconds { lines.append(("Access-Control-Max-Age", "\(maxAgeSeconds)")) }
+            lines += allowMethodsLine
+            if allowMethodsLine.isEmpty { lines.appendHeader("Access-Control-Allow-Methods", method) }
+            lines += allowHeadersLine
+            if allowHeadersLine.isEmpty, let names { lines.appendHeader("Access-Control-Allow-Headers", names) }
+            lines += maxAgeLine
         }
-        lines.append(("Vary", "Origin, Access-Control-Request-Method, Access-Control-Request-Headers"))
+        lines.append(literal: "Vary: Origin, Access-Control-Request-Method, Access-Control-Request-Headers\r\n")
         return lines
     }
 
-    private func allowOriginHeaders(for origin: [UInt8]?) -> [Line] {
-        guard let allowedOrigins else { return [("Access-Control-Allow-Origin", "*")] }
-        guard let origin, allowedOrigins.contains(where: { $0.matches(origin) }) else { return [] }
-        let allowed: Line = ("Access-Control-Allow-Origin", String(decoding: origin, as: UTF8.self))
-        return allowsCredentials ? [allowed, ("Access-Control-Allow-Credentials", "true")] : [allowed]
+    /// Returns the lines that admit an origin, or none, with room for the usual further lines.
+    private func allowOriginHeaders(for origin: UnsafeRawBufferPointer?) -> [UInt8] {
+        var lines: [UInt8] = []
+        lines.reserveCapacity(512)
+        guard let allowedOrigins else {
+            lines.append(literal: "Access-Control-Allow-Origin: *\r\n")
+            return lines
+        }
+        guard let origin, allowedOrigins.contains(where: { $0.matches(origin) }) else { return lines }
+        lines.appendHeader("Access-Control-Allow-Origin", origin)
+        if allowsCredentials { lines.append(literal: "Access-Control-Allow-Credentials: true\r\n") }
+        return lines
     }
 }

@@ -49,7 +49,7 @@ package enum LocalResponseFormat: Sendable, CaseIterable {
         let ranges = Array(QualityValueList(accept))
         var best: (format: Self, rank: Preference)?
         for format in formats {
-            guard let rank = format.mediaTypes.map({ Self.rank(of: $0, inAcceptRanges: ranges) }).max(),
+            guard let rank = format.mediaTypes.lazy.map({ Self.rank(of: $0, inAcceptRanges: ranges) }).max(),
                 rank.quality > 0
             else {
                 continue
@@ -76,7 +76,7 @@ package enum LocalResponseFormat: Sendable, CaseIterable {
             let specificity: Int
             if ASCII.equals(range.name, lowercase: type) {
                 specificity = 2
-            } else if range.name.elementsEqual([Octet.asterisk, Octet.slash, Octet.asterisk]) {
+            } else if ASCII.equals(range.name, "*/*") {
                 specificity = 0
             } else if range.name.last == Octet.asterisk, range.name.count > 2,
                 ASCII.equals(

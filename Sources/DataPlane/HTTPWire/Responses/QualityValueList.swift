@@ -15,11 +15,16 @@ struct QualityValueList: Sequence, IteratorProtocol {
         while !self.unparsedBytes.isEmpty {
             let member = UnsafeRawBufferPointer(rebasing: self.unparsedBytes[..<self.currentItemEnd])
             self.unparsedBytes = UnsafeRawBufferPointer(rebasing: self.unparsedBytes.dropFirst(member.count + 1))
-            let parts = member.split(separator: Octet.semicolon, omittingEmptySubsequences: false)
-            let name = LenientlyParsedHeader.trimmed(UnsafeRawBufferPointer(rebasing: parts[0]))
+            var end: Int = member.firstIndex(of: Octet.semicolon) ?? member.count
+            let name = LenientlyParsedHeader.trimmed(UnsafeRawBufferPointer(rebasing: member[..<end]))
             guard !name.isEmpty else { continue }
-            let qualities = parts.dropFirst().compactMap { Self.parseQValue(UnsafeRawBufferPointer(rebasing: $0)) }
-            return Member(name: name, quality: qualities.first ?? 1_000)
+            var quality: Int?
+            while quality == nil, end < member.count {
+                let start: Int = end + 1
+                end = member[start...].firstIndex(of: Octet.semicolon) ?? member.count
+                quality = Self.parseQValue(UnsafeRawBufferPointer(rebasing: member[start..<end]))
+            }
+            return Member(name: name, quality: quality ?? 1_000)
         }
         return nil
     }
@@ -42,7 +47,7 @@ struct QualityValueList: Sequence, IteratorProtocol {
         guard text.count >= 2, ASCII.lowercased(text[0]) == UInt8(ascii: "q"), text[1] == Octet.equals else {
             return nil
         }
-        let digits = text.dropFirst(2).filter { $0 != Octet.dot }
+        let digits = text.dropFirst(2).lazy.filter { $0 != Octet.dot }
         let hasDot = text.count > 3 ? text[3] == Octet.dot : true
         guard (1...4).contains(digits.count), digits.allSatisfy({ ByteClass.isDigit($0) }), hasDot else { return 0 }
         var number = digits.reduce(0) { $0 * 10 + Int($1 - Octet.zero) }

@@ -113,7 +113,10 @@ package struct RedirectResponse: Sendable {
         // After a 301, clients repeat a POST as a GET without its body.
         let method = requestView.parser.request.method
         let status: Int = self.status ?? (method == .get || method == .head ? 301 : 308)
-        var head = Array("HTTP/1.1 \(status) \(ReasonPhrase.forStatus(status))\r\nLocation: ".utf8)
+        var head: [UInt8] = []
+        head.reserveCapacity(256)
+        head.appendStatusLine(status)
+        head.append(literal: "Location: ")
         if self.host == nil, requestView.parser.request.host.isEmpty {
             guard self.scheme == nil, self.port == nil else { return nil }
             // Use a relative reference. `/.` stops a leading `//` from being read as a host.
@@ -122,17 +125,18 @@ package struct RedirectResponse: Sendable {
             self.writeOrigin(requestView, into: &head)
             self.writePath(requestView, into: &head, escapesLeadingDoubleSlash: false)
         }
-        head += "\r\nContent-Length: 0\r\n".utf8
+        head.append(literal: "\r\nContent-Length: 0\r\n")
         return RouteGeneratedResponse(status: status, head: head)
     }
 
     private func writeOrigin(_ view: RequestView, into head: inout [UInt8]) {
         let (request, bytes) = (view.parser.request, view.headBytes)
-        let current = "\(view.client.scheme)"
+        let current: String = view.client.isSecure ? "https" : "http"
         let scheme = self.scheme ?? current
-        head += "\(scheme)://".utf8
+        head.append(text: scheme)
+        head.append(literal: "://")
         if let host = self.host {
-            head += host.utf8
+            head.append(text: host)
         } else {
             head += request.host.slice(of: bytes)
         }

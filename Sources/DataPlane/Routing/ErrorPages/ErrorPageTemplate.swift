@@ -78,7 +78,7 @@ package final class ErrorPageTemplate: Sendable {
         var body: [UInt8] = []
         for part in self.parts {
             switch part {
-            case .text(let text): body += text
+            case .text(let text): if body.isEmpty { body = text } else { body += text }
             case .placeholder(let placeholder): context.write(info[placeholder].utf8, .word, to: &body)
             case .value(let value, let fallback):
                 if let captured = variables.first(where: { $0.variable == value }), let bytes = captured.bytes {

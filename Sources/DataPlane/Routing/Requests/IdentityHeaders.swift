@@ -7,8 +7,6 @@ package final class IdentityHeaderLines: Sendable {
     package static let none = IdentityHeaderLines([])
 
     package let headers: [Line]
-    /// The headers with normalized names, for matching.
-    fileprivate let normalizedHeaders: [(name: HeaderNameSet, value: [UInt8])]
     /// The header edits that add the authenticated user's identity headers to a request.
     package let headerEdits: HeaderEdits
     /// The identity header edits as ``UpstreamRequestChanges``, for requests that their route does not otherwise change.
@@ -16,8 +14,7 @@ package final class IdentityHeaderLines: Sendable {
 
     package init(_ all: [Line]) {
         self.headers = all
-        self.normalizedHeaders = all.map { (HeaderNameSet([$0.name]), $0.value) }
-        self.headerEdits = HeaderEdits(nil, dropping: all.map(\.name), adding: all)
+        self.headerEdits = HeaderEdits(droppedNames: all.map(\.name), adding: all)
         self.requestChanges = UpstreamRequestChanges(nil, followedBy: self.headerEdits)
     }
 }
@@ -60,7 +57,9 @@ package final class IdentityHeaders {
     func hasValue(forHeader name: UnsafeRawBufferPointer, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool? {
         if self.headerNamesAwaitingAuth?.contains(name) == true { self.wasHeaderReadBeforeAuth = true }
         guard self.ignoredClientHeaderNames.contains(name) else { return nil }
-        return self.lines.normalizedHeaders.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(predicate) }
+        return self.lines.headers.contains { line in
+            line.name.withBytes { HeaderNameSet.areEquivalent($0, name) } && line.value.withUnsafeBytes(predicate)
+        }
     }
 
     /// Runs `body` and returns whether it read any of the named headers, which authentication has yet to set.

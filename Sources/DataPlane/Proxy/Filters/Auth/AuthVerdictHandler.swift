@@ -22,7 +22,7 @@ struct AuthVerdictHandler: Sendable {
                 of: request
             )
             if !cookies.isEmpty {
-                context.changeResponseHeaders(ResponseHeaderChanges(addedHeaders: cookies))
+                context.changeResponseHeaders(HeaderEdits(adding: cookies))
                 context.forbidSharedCaching()
             }
             return .next
@@ -30,7 +30,7 @@ struct AuthVerdictHandler: Sendable {
             context.setErrorDetail(cause)
             if let challenge {
                 context.changeResponseHeaders(
-                    ResponseHeaderChanges(addedHeaders: [("WWW-Authenticate", Array(challenge.utf8))])
+                    HeaderEdits(adding: [("WWW-Authenticate", Array(challenge.utf8))])
                 )
             }
             return .reject(RequestRejection(.unauthorized))

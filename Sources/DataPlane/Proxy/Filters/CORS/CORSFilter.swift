@@ -9,48 +9,40 @@ final class CORSFilter: HTTPFilter {
     private static let originHeader = RequestHeaderLookup("origin")
     private static let requestMethodHeader = RequestHeaderLookup("access-control-request-method")
     private static let requestHeadersHeader = RequestHeaderLookup("access-control-request-headers")
+    private static let removals = HeaderEdits(droppedNames: CORSRules.responseHeaderNames, lines: [])
 
     let phases: FilterPhases = .responseHeaders
     private let rules: CORSRules
 
     init(_ cors: Route.CORS) { self.rules = CORSRules(cors) }
 
-    func responseHeaders(for request: RequestView) -> ResponseHeaderChanges? {
-        let origin = Self.value(of: Self.originHeader, in: request)
-        guard let origin, let method = Self.requestedMethod(of: request) else {
-            return Self.headerChanges(self.rules.responseHeaders(forOrigin: origin))
+    func responseHeaders(for request: RequestView) -> HeaderEdits? {
+        let lines: [UInt8] = Self.originHeader.withFirstValue(in: request) { origin in
+            guard let origin, request.parser.request.method == .options else {
+                return self.rules.responseHeaders(forOrigin: origin)
+            }
+            return Self.requestMethodHeader.withFirstValue(in: request) { method in
+                guard let method else { return self.rules.responseHeaders(forOrigin: origin) }
+                return Self.requestHeadersHeader.withFirstValue(in: request) {
+                    self.rules.preflightHeaders(forOrigin: origin, requestedMethod: method, requestedHeaders: $0)
+                }
+            }
         }
-        let headers = Self.value(of: Self.requestHeadersHeader, in: request)
-        return Self.headerChanges(
-            self.rules.preflightHeaders(forOrigin: origin, requestedMethod: method, requestedHeaders: headers)
-        )
+        return HeaderEdits(Self.removals, lines: lines)
     }
 
     func onInvalidRequest(_ head: ByteBuffer, _ context: FilterContext) {
         guard let origin = head.withUnsafeReadableBytes({ HeaderLines.joinedValues(of: "origin", in: $0) }) else {
             return
         }
-        context.changeResponseHeaders(Self.headerChanges(self.rules.responseHeaders(forOrigin: origin)))
-    }
-
-    private static func headerChanges(_ lines: [CORSRules.Line]) -> ResponseHeaderChanges {
-        ResponseHeaderChanges(
-            removedNames: CORSRules.responseHeaderNames,
-            addedHeaders: lines.map { ($0.name, Array($0.value.utf8)) }
-        )
+        let lines: [UInt8] = origin.withUnsafeBytes { self.rules.responseHeaders(forOrigin: $0) }
+        context.changeResponseHeaders(HeaderEdits(Self.removals, lines: lines))
     }
 
     /// Whether the request is a CORS preflight.
     static func isPreflight(_ request: RequestView) -> Bool {
-        self.requestedMethod(of: request) != nil && self.value(of: self.originHeader, in: request) != nil
-    }
-
-    private static func requestedMethod(of request: RequestView) -> [UInt8]? {
-        request.parser.request.method == .options ? self.value(of: self.requestMethodHeader, in: request) : nil
-    }
-
-    private static func value(of header: RequestHeaderLookup, in request: RequestView) -> [UInt8]? {
-        header.withFirstValue(in: request) { $0.map { Array($0) } }
+        request.parser.request.method == .options && self.requestMethodHeader.hasValue(in: request) { _ in true }
+            && self.originHeader.hasValue(in: request) { _ in true }
     }
 }
 

@@ -1,3 +1,4 @@
+import HTTPWire
 import NIOCore
 import Routing
 
@@ -32,10 +33,10 @@ final class FilterChain: Sendable {
     }
 
     /// Combines the response header changes of all filters, or returns nil if there are none.
-    func responseHeaders(for request: @autoclosure () -> RequestView) -> ResponseHeaderChanges? {
-        var combined: ResponseHeaderChanges?
+    func responseHeaders(for request: @autoclosure () -> RequestView) -> HeaderEdits? {
+        var combined: HeaderEdits?
         for filter in self.responseHeaderFilters {
-            if let changes = filter.responseHeaders(for: request()) { combined = changes.appliedAfter(combined) }
+            if let changes = filter.responseHeaders(for: request()) { combined = changes.applied(after: combined) }
         }
         return combined
     }

@@ -148,7 +148,7 @@ struct FilterContext {
     }
 
     /// Adds header changes that apply to the request's response, whether it comes from a backend or from Apus.
-    func changeResponseHeaders(_ changes: ResponseHeaderChanges) {
+    func changeResponseHeaders(_ changes: HeaderEdits) {
         self.exchange.ensureExtras().responseHeaderChanges.append(changes)
     }
 

@@ -20,7 +20,7 @@ protocol HTTPFilter: AnyObject, Sendable {
     /// Returns header changes for any response to the request, even if an earlier filter rejects it.
     ///
     /// On a listener's filters, this is called only for requests without a route.
-    func responseHeaders(for request: RequestView) -> ResponseHeaderChanges?
+    func responseHeaders(for request: RequestView) -> HeaderEdits?
 
     /// Decides whether the request passes to the next filter, gets a local response, is rejected or is suspended.
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult
@@ -36,7 +36,7 @@ extension HTTPFilter {
     var phases: FilterPhases { .request }
     func perLoopCopy() -> any HTTPFilter { self }
     func extractCredentials(from request: RequestView, _ context: FilterContext) -> RequestHeadEdit? { nil }
-    func responseHeaders(for request: RequestView) -> ResponseHeaderChanges? { nil }
+    func responseHeaders(for request: RequestView) -> HeaderEdits? { nil }
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult { .next }
     func onInvalidRequest(_ head: ByteBuffer, _ context: FilterContext) {}
     func redactedQueryParameters(of request: RequestView) -> Set<[UInt8]>? { nil }

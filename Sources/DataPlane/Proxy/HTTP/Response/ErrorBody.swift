@@ -4,6 +4,8 @@ import Routing
 
 /// The body of an error response, in the client's preferred format.
 struct ErrorBody {
+    private static let builtInFormats: [LocalResponseFormat] = LocalResponseFormat.allCases
+
     let contentType: String
     let body: [UInt8]
     /// Whether the body depends on the `Accept` header.
@@ -16,14 +18,21 @@ struct ErrorBody {
 
     /// Creates the default one-line plain text body.
     init(_ status: Int, _ reasonPhrase: StaticString) {
-        self.init(contentType: "text/plain", body: Array("\(status) \(reasonPhrase)\n".utf8))
+        var line: [UInt8] = []
+        line.reserveCapacity(64)
+        line.append(text: String(status))
+        line.append(literal: " ")
+        line.append(literal: reasonPhrase)
+        line.append(literal: "\n")
+        self.init(contentType: "text/plain", body: line)
         self.variesByAccept = false
     }
 
-    /// Writes `Content-Type`, and `Vary` if the body was negotiated.
-    func writeContentType(to head: inout ByteBuffer) {
-        head.writeString("Content-Type: \(self.contentType)\r\n")
-        if self.variesByAccept { head.writeStaticString("Vary: Accept\r\n") }
+    /// Writes `Content-Type`, `Vary` if the body was negotiated, and `Content-Length`.
+    func writeHeaders(to head: inout [UInt8]) {
+        head.appendHeader("Content-Type", text: self.contentType)
+        if self.variesByAccept { head.append(literal: "Vary: Accept\r\n") }
+        head.appendHeader("Content-Length", text: String(self.body.count))
     }
 
     /// Renders the error page for a client, or returns nil if the default plain text line applies.
@@ -37,24 +46,25 @@ struct ErrorBody {
         customPagesOnly: Bool = false
     ) {
         let custom = exchange.responsePolicy?.errorPages?.templates(for: status) ?? []
-        let builtIn =
-            customPagesOnly
-            ? [] : LocalResponseFormat.allCases.filter { format in !custom.contains { $0.format == format } }
+        var formats: [LocalResponseFormat] = customPagesOnly ? [] : Self.builtInFormats
+        if !custom.isEmpty {
+            formats = custom.map(\.format) + formats.filter { format in !custom.contains { $0.format == format } }
+        }
         let notes = exchange.extras?.errorPageContext
         let accept = notes?.acceptHeader ?? Self.acceptHeader(of: exchange)
-        let format = accept.withUnsafeBytes {
-            LocalResponseFormat.negotiate(acceptHeader: $0, among: custom.map(\.format) + builtIn)
-        }
+        let format = accept.withUnsafeBytes { LocalResponseFormat.negotiate(acceptHeader: $0, among: formats) }
         // If no format is acceptable, use the first custom page or else the default.
         guard let format = format ?? custom.first?.format else { return nil }
+        let page: ErrorPageTemplate? = custom.first { $0.format == format }
+        guard page != nil || format != .text else { return nil }
         let info = ErrorResponseInfo(
             status: status,
-            phrase: "\(reasonPhrase)",
+            phrase: reasonPhrase.description,
             reason: reason.map { "\($0.name)" } ?? "",
             time: exchange.worker.rfc3339Timestamp(),
             requestID: exchange.extras?.renderedTemplates?.requestID ?? ""
         )
-        if let page = custom.first(where: { $0.format == format }) {
+        if let page {
             self.contentType = page.contentType
             self.body = page.body(info, notes?.templateValues ?? [])
         } else {
@@ -77,10 +87,7 @@ extension RouteGeneratedResponse {
     /// Adds a body to a response that has none.
     mutating func setBody(_ errorBody: ErrorBody) {
         self.head.removeLast(Self.zeroLengthHeader.count)
-        var headers = ByteBuffer()
-        errorBody.writeContentType(to: &headers)
-        headers.writeString("Content-Length: \(errorBody.body.count)\r\n")
-        self.head += headers.readableBytesView
+        errorBody.writeHeaders(to: &self.head)
         self.body = errorBody.body
     }
 }

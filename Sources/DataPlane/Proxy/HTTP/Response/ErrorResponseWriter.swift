@@ -5,12 +5,12 @@ import Routing
 /// Serializes locally generated error responses, with `Proxy-Status` (RFC 9209).
 struct ErrorResponseWriter: Sendable {
     let nodeName: String
-    /// The node name as a `Proxy-Status` item: a token if possible, otherwise a quoted string.
-    private let proxyStatusNodeName: String
+    /// The `Proxy-Status` line up to its parameter.
+    private let proxyStatusStart: [UInt8]
 
     init(nodeName: String) {
         self.nodeName = nodeName
-        self.proxyStatusNodeName = Self.structuredFieldItem(nodeName)
+        self.proxyStatusStart = Array("Proxy-Status: \(Self.structuredFieldItem(nodeName)); ".utf8)
     }
 
     /// Serializes an error response.
@@ -38,24 +38,20 @@ struct ErrorResponseWriter: Sendable {
         let status = reason.status
         let text =
             grpcStatus != nil ? ErrorBody(contentType: "", body: []) : text ?? ErrorBody(status, reason.reasonPhrase)
-        var bytes = ByteBuffer()
+        var head: [UInt8] =
+            grpcStatus == nil ? Self.beginHead(status, reason.reasonPhrase, date) : Self.beginHead(200, "OK", date)
         if let grpcStatus {
-            bytes.writeString("HTTP/1.1 200 OK\r\nDate: \(date)\r\nContent-Type: application/grpc\r\n")
-            bytes.writeString("Grpc-Status: \(grpcStatus)\r\nGrpc-Message: \(reason.name)\r\n")
+            head.append(text: "Content-Type: application/grpc\r\nGrpc-Status: \(grpcStatus)\r\n")
+            head.append(text: "Grpc-Message: \(reason.name)\r\nContent-Length: 0\r\n")
         } else {
-            bytes.writeString("HTTP/1.1 \(status) ")
-            bytes.writeStaticString(reason.reasonPhrase)
-            bytes.writeString("\r\nDate: \(date)\r\n")
-            text.writeContentType(to: &bytes)
+            text.writeHeaders(to: &head)
         }
-        bytes.writeString("Content-Length: \(text.body.count)\r\n")
-        bytes.writeString("Proxy-Status: \(self.proxyStatusNodeName); error=")
-        bytes.writeStaticString(reason.proxyStatusErrorType)
-        if let retryAfterSeconds { bytes.writeString("\r\nRetry-After: \(retryAfterSeconds)") }
-        bytes.writeString("\r\n")
-        self.finishHead(&bytes, connection, hstsValue)
-        if hasBody { bytes.writeBytes(text.body) }
-        return bytes
+        head += self.proxyStatusStart
+        head.append(literal: "error=")
+        head.append(literal: reason.proxyStatusErrorType)
+        head.append(literal: "\r\n")
+        if let retryAfterSeconds { head.appendHeader("Retry-After", text: String(retryAfterSeconds)) }
+        return ByteBuffer(localHead: &head, hstsValue: hstsValue, connection: connection, body: hasBody ? text.body : [])
     }
 
     /// Serializes a response that replaces a backend's error response.
@@ -78,33 +74,23 @@ struct ErrorResponseWriter: Sendable {
         date: String,
         hstsValue: [UInt8]?
     ) -> ByteBuffer {
-        var bytes = ByteBuffer()
-        bytes.writeString("HTTP/1.1 \(status) \(ReasonPhrase.forStatus(status))\r\nDate: \(date)\r\n")
-        errorBody.writeContentType(to: &bytes)
-        bytes.writeString("Content-Length: \(errorBody.body.count)\r\n")
-        bytes.writeBytes(headerLines)
-        bytes.writeString("Proxy-Status: \(self.proxyStatusNodeName); received-status=\(status)\r\n")
-        self.finishHead(&bytes, connection, hstsValue)
-        if hasBody { bytes.writeBytes(errorBody.body) }
-        return bytes
+        var head: [UInt8] = Self.beginHead(status, ReasonPhrase.forStatus(status), date)
+        errorBody.writeHeaders(to: &head)
+        head += headerLines
+        head += self.proxyStatusStart
+        head.append(literal: "received-status=")
+        head.append(text: String(status))
+        head.append(literal: "\r\n")
+        let body: [UInt8] = hasBody ? errorBody.body : []
+        return ByteBuffer(localHead: &head, hstsValue: hstsValue, connection: connection, body: body)
     }
 
-    /// Writes the last headers and the empty line.
-    private func finishHead(
-        _ bytes: inout ByteBuffer,
-        _ connection: DownstreamConnectionHeader,
-        _ hstsValue: [UInt8]?
-    ) {
-        if let hstsValue {
-            bytes.writeStaticString("Strict-Transport-Security: ")
-            bytes.writeBytes(hstsValue)
-            bytes.writeString("\r\n")
-        }
-        switch connection {
-        case .none: bytes.writeString("\r\n")
-        case .close: bytes.writeString("Connection: close\r\n\r\n")
-        case .keepAlive: bytes.writeString("Connection: keep-alive\r\n\r\n")
-        }
+    private static func beginHead(_ status: Int, _ phrase: StaticString, _ date: String) -> [UInt8] {
+        var head: [UInt8] = []
+        head.reserveCapacity(512)
+        head.appendStatusLine(status, phrase)
+        head.appendHeader("Date", text: date)
+        return head
     }
 
     /// Formats a name as a token (RFC 9651 section 3.3.4) if possible, otherwise as a string.

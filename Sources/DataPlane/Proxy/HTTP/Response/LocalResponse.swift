@@ -105,7 +105,8 @@ struct LocalResponse {
             return
         }
         let parser = exchange.parser
-        var output = ByteBuffer()
+        let capacity: Int = response.readableBytes + (changes?.addedByteCount ?? 0) + 256
+        var output: ByteBuffer = ByteBufferAllocator().buffer(capacity: capacity)
         let (length, finalStatus) = response.withUnsafeReadableBytes { raw -> (Int, Int) in
             let limits = HeadLimits(headerSize: raw.count + 1, headerCount: 200)
             // Parse the local response as if it were for a HEAD request, so that its framing headers are left
@@ -123,10 +124,7 @@ struct LocalResponse {
         if forbidsCaching, length > 0 {
             output = ByteBuffer(bytes: output.withUnsafeReadableBytes(CachingHeaderRewriter.forbiddingAllCaches))
         }
-        output.writeImmutableBuffer(
-            response.getSlice(at: response.readerIndex + length, length: response.readableBytes - length)
-                ?? ByteBuffer()
-        )
+        response.withUnsafeReadableBytes { _ = output.writeBytes(UnsafeRawBufferPointer(rebasing: $0[length...])) }
         self.status = finalStatus
         self.bytes = output
     }
@@ -190,21 +188,26 @@ extension RouteGeneratedResponse {
         date: String,
         hstsValue: [UInt8]? = nil
     ) -> ByteBuffer {
-        var bytes = ByteBufferAllocator().buffer(capacity: self.head.count + self.body.count + Self.extraHeaderCapacity)
-        bytes.writeBytes(self.head)
-        bytes.writeString("Date: \(date)\r\n")
-        if let hstsValue, !self.hasHSTS {
-            bytes.writeString("Strict-Transport-Security: ")
-            bytes.writeBytes(hstsValue)
-            bytes.writeString("\r\n")
-        }
+        var head: [UInt8] = []
+        head.reserveCapacity(self.head.count + Self.extraHeaderCapacity)
+        head += self.head
+        head.appendHeader("Date", text: date)
+        let body: [UInt8] = hasBody ? self.body : []
+        return ByteBuffer(localHead: &head, hstsValue: self.hasHSTS ? nil : hstsValue, connection: connection, body: body)
+    }
+}
+
+extension ByteBuffer {
+    /// Ends a head with its last headers and the empty line, and joins it to a body.
+    init(localHead head: inout [UInt8], hstsValue: [UInt8]?, connection: DownstreamConnectionHeader, body: [UInt8]) {
+        hstsValue?.withUnsafeBytes { head.appendHeader("Strict-Transport-Security", $0) }
         switch connection {
-        case .none: break
-        case .close: bytes.writeString("Connection: close\r\n")
-        case .keepAlive: bytes.writeString("Connection: keep-alive\r\n")
+        case .none: head.append(literal: "\r\n")
+        case .close: head.append(literal: "Connection: close\r\n\r\n")
+        case .keepAlive: head.append(literal: "Connection: keep-alive\r\n\r\n")
         }
-        bytes.writeString("\r\n")
-        if hasBody { bytes.writeBytes(self.body) }
-        return bytes
+        self = ByteBufferAllocator().buffer(capacity: head.count + body.count)
+        head.withUnsafeBytes { _ = self.writeBytes($0) }
+        if !body.isEmpty { body.withUnsafeBytes { _ = self.writeBytes($0) } }
     }
 }

@@ -104,7 +104,7 @@ enum UpstreamRequestBuilder {
         let isAsPrepared = sent.isEmpty && lines.count == all.count
         let headers =
             isAsPrepared
-            ? identity.lines.headerEdits : HeaderEdits(nil, dropping: sent + lines.map(\.name), adding: lines)
+            ? identity.lines.headerEdits : HeaderEdits(droppedNames: sent + lines.map(\.name), adding: lines)
         return UpstreamRequestChanges(changes, followedBy: headers)
     }
 

@@ -75,7 +75,7 @@ struct MatchedRoute {
         }
         let number = WeightedSplit.remixHashKey(HashKeySource.clientAddressHashKey(request.client.address))
         exchange.ensureExtras().responseHeaderChanges.prepend(
-            ResponseHeaderChanges(addedHeaders: TrafficSplitCookie.setCookieHeaders(number, for: request))
+            HeaderEdits(adding: TrafficSplitCookie.setCookieHeaders(number, for: request))
         )
         FilterContext(exchange).forbidSharedCaching()
         return (number, cookie != nil)
