@@ -36,7 +36,9 @@ struct CORSRulesTests {
                 "Vary: Origin", "Access-Control-Expose-Headers: x-total",
             ]
         )
-        #expect(self.text(rules.responseHeaders(forOrigin: UnsafeRawBufferPointer("https://b.example"))) == ["Vary: Origin"])
+        #expect(
+            self.text(rules.responseHeaders(forOrigin: UnsafeRawBufferPointer("https://b.example"))) == ["Vary: Origin"]
+        )
         #expect(self.text(rules.responseHeaders(forOrigin: nil)) == ["Vary: Origin"])
         let open = CORSRules(allowedOrigins: nil, allowsCredentials: true)
         #expect(self.text(open.responseHeaders(forOrigin: nil)) == ["Access-Control-Allow-Origin: *"])

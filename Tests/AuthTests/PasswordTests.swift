@@ -81,10 +81,10 @@ struct PasswordTests {
     @Test("credentials are parsed from Authorization")
     func credentials() {
         let alice = BasicCredentials(user: "alice", password: Array("a:b".utf8))
-        #expect(BasicCredentials(authorization: Array("Basic YWxpY2U6YTpi".utf8)) == alice)
-        #expect(BasicCredentials(authorization: Array("bAsIc  YWxpY2U6YTpi".utf8)) == alice)
+        #expect(Array("Basic YWxpY2U6YTpi".utf8).withUnsafeBytes { BasicCredentials(authorization: $0) } == alice)
+        #expect(Array("bAsIc  YWxpY2U6YTpi".utf8).withUnsafeBytes { BasicCredentials(authorization: $0) } == alice)
         for other in ["Basic", "Basic ", "Basic YWxpY2U", "Basic YW=xpY2U6YTpi", "BasicYWxpY2U6YTpi", "Bearer x", ""] {
-            #expect(BasicCredentials(authorization: Array(other.utf8)) == nil, "\(other)")
+            #expect(Array(other.utf8).withUnsafeBytes { BasicCredentials(authorization: $0) } == nil, "\(other)")
         }
     }
 }

@@ -26,20 +26,27 @@ package enum SHA1 {
 
 /// HMAC-SHA256 (RFC 2104).
 package struct HMACSHA256: Sendable {
-    /// The HMAC context with the key already set, which each message starts from.
-    private let keyedState: hmac_sha256_ctx
+    /// The key, and the message so far; a copy of a new value starts a message without repeating the key setup.
+    private var state: hmac_sha256_ctx = hmac_sha256_ctx()
 
-    package init(key: SymmetricKey) {
-        var state = hmac_sha256_ctx()
-        nettle_hmac_sha256_set_key(&state, key.bytes.count, key.bytes)
-        keyedState = state
-    }
+    package init(key: SymmetricKey) { nettle_hmac_sha256_set_key(&state, key.bytes.count, key.bytes) }
 
     /// Returns the MAC of a message, ``SHA256/byteCount`` bytes long.
     package func authenticationCode(of bytes: [UInt8]) -> [UInt8] {
-        var state = keyedState
-        nettle_hmac_sha256_update(&state, bytes.count, bytes)
-        return makeDigestBytes(of: SHA256.byteCount) { nettle_hmac_sha256_digest(&state, SHA256.byteCount, $0) }
+        var message: Self = self
+        bytes.withUnsafeBytes { message.update($0) }
+        return makeDigestBytes(of: SHA256.byteCount) { message.finish(into: $0) }
+    }
+
+    /// Adds a part of a message.
+    package mutating func update(_ bytes: UnsafeRawBufferPointer) {
+        guard let start = bytes.baseAddress else { return }
+        nettle_hmac_sha256_update(&state, bytes.count, start.assumingMemoryBound(to: UInt8.self))
+    }
+
+    /// Writes the MAC of the added parts, ``SHA256/byteCount`` bytes long.
+    package mutating func finish(into code: UnsafeMutableRawPointer) {
+        nettle_hmac_sha256_digest(&state, SHA256.byteCount, code.assumingMemoryBound(to: UInt8.self))
     }
 }
 

@@ -27,7 +27,7 @@ import Testing
         for number in 0..<mebibytes * 16 {
             harness.server.listenerResources.authCache.results.insert(
                 .init(value: .valid(AuthenticatedClient()), bytes: 64 << 10, expiry: .max),
-                for: Array("\(number)".utf8),
+                for: CredentialKey(words: SIMD4(repeating: UInt64(number))),
                 rank: .token
             )
         }

@@ -19,7 +19,12 @@ package struct JWKSet: Sendable, Equatable {
         let algorithm: SignatureAlgorithm?
     }
 
+    /// The number of keys that a token without a key ID may have to be checked against on an event loop.
+    private static let maxQuickKeyCount: Int = 8
+
     let keys: [Key]
+    /// Whether verifying a token takes no longer than a TLS handshake.
+    package let isQuickToUse: Bool
 
     /// Parses a JWK Set or a single JWK, skipping keys of unsupported types.
     package init(document: [UInt8]) throws(ParseError) {
@@ -34,12 +39,21 @@ package struct JWKSet: Sendable, Equatable {
         default: throw ParseError(message: "has no keys; provide a JWK Set, such as {\"keys\": [...]}")
         }
         keys = listed.compactMap(Self.parseJWK)
+        isQuickToUse = keys.count <= Self.maxQuickKeyCount && keys.allSatisfy { Self.isQuick($0.key) }
         guard !keys.isEmpty else {
             throw ParseError(
                 message:
                     "has no public key of a supported type: RSA of 2048 bits or more, EC on P-256, P-384 or "
                     + "P-521, or Ed25519"
             )
+        }
+    }
+
+    private static func isQuick(_ key: SignatureVerificationKey) -> Bool {
+        switch key {
+        case .rsa(let modulus, let exponent): modulus.count <= 513 && exponent.count <= 3
+        case .curve(let curve, _): curve == .p256
+        case .ed25519: true
         }
     }
 

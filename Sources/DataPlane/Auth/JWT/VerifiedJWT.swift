@@ -117,7 +117,7 @@ package struct VerifiedJWT: Sendable, Equatable {
     package func claim(atPath path: String) -> JSONValue? { claims[path] }
 
     /// The bearer token in an Authorization header value; nil for another scheme.
-    package static func bearerToken(authorization value: some Collection<UInt8>) -> [UInt8]? {
-        AuthorizationScheme.credentials(inHeader: value, scheme: "bearer")
+    package static func bearerToken(authorization value: UnsafeRawBufferPointer) -> [UInt8]? {
+        AuthorizationScheme.credentials(inHeader: value, scheme: "bearer").map { Array($0) }
     }
 }

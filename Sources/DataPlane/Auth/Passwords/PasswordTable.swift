@@ -1,4 +1,5 @@
 package import Base
+import HTTPWire
 
 /// User names and password hashes, as in an `htpasswd` file.
 package struct PasswordTable: Sendable, Equatable {
@@ -92,7 +93,7 @@ package struct BasicCredentials: Sendable, Equatable {
     package let password: [UInt8]
 
     /// Parses an Authorization header value; nil if it is invalid or uses another scheme.
-    package init?(authorization value: some Collection<UInt8>) {
+    package init?(authorization value: UnsafeRawBufferPointer) {
         guard let text = AuthorizationScheme.credentials(inHeader: value, scheme: "basic"),
             let bytes = Base64.decode(text),
             let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
@@ -110,11 +111,12 @@ package struct BasicCredentials: Sendable, Equatable {
 /// The authentication scheme at the start of an Authorization header value (RFC 9110 section 11.4).
 enum AuthorizationScheme {
     /// The credentials after the lowercase `scheme`; nil if the value uses another scheme.
-    static func credentials(inHeader value: some Collection<UInt8>, scheme: String) -> [UInt8]? {
-        let name = value.prefix(scheme.utf8.count)
-        guard name.map({ $0 | 0x20 }) == Array(scheme.utf8) else { return nil }
-        let rest = value.dropFirst(name.count)
-        guard rest.first == UInt8(ascii: " ") else { return nil }
-        return Array(rest.drop { $0 == UInt8(ascii: " ") })
+    static func credentials(inHeader value: UnsafeRawBufferPointer, scheme: StaticString) -> UnsafeRawBufferPointer? {
+        var end: Int = scheme.utf8CodeUnitCount
+        guard value.count > end, value[end] == UInt8(ascii: " "),
+            ASCII.equals(UnsafeRawBufferPointer(rebasing: value[..<end]), lowercase: UnsafeRawBufferPointer(scheme))
+        else { return nil }
+        while end < value.count, value[end] == UInt8(ascii: " ") { end += 1 }
+        return UnsafeRawBufferPointer(rebasing: value[end...])
     }
 }

@@ -19,6 +19,9 @@ final class ListenerSnapshot {
     private let pools: [PerLoopPoolState]
     /// The indices of the pools that ``isPoolDown(_:)`` has looked up.
     private var poolIndices: [String: Int] = [:]
+    /// Each entry retains its router, so that no other gets its identifier.
+    private var subrequestListeners: [ObjectIdentifier: (router: Router, listener: PerLoopListenerState)] = [:]
+    private static let maxSubrequestListeners: Int = 64
 
     /// Creates a snapshot; `budget` limits the work of evaluating maps, which are unavailable without it.
     init(_ settings: ListenerSettings, pools: [PerLoopPoolState] = [], budget: RuleMatchingCPUBudget? = nil) {
@@ -55,6 +58,15 @@ final class ListenerSnapshot {
         var settings: ListenerSettings = self.settings
         settings.peerPolicy = policy
         return ListenerSnapshot(settings, pools: self.pools, budget: self.mapEvaluator?.budget)
+    }
+
+    /// Returns the listener that all subrequests through a router share.
+    func subrequestListener(for router: Router) -> PerLoopListenerState {
+        if let known = self.subrequestListeners[ObjectIdentifier(router)] { return known.listener }
+        if self.subrequestListeners.count >= Self.maxSubrequestListeners { self.subrequestListeners.removeAll() }
+        let listener: PerLoopListenerState = self.makeSubrequestListener(with: router)
+        self.subrequestListeners[ObjectIdentifier(router)] = (router, listener)
+        return listener
     }
 
     /// Returns a listener for subrequests with the given router and no filters, error pages or access log.

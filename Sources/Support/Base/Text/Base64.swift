@@ -9,6 +9,8 @@ package enum Base64 {
 
     private static let standardAlphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
     private static let urlAlphabet = Array(standardAlphabet.dropLast(2)) + Array("-_".utf8)
+    private static let standardDigitValues: [UInt8] = digitValues(of: standardAlphabet)
+    private static let urlDigitValues: [UInt8] = digitValues(of: urlAlphabet)
     private static let padding = UInt8(ascii: "=")
 
     package static func encode(_ bytes: [UInt8], as form: Form = .padded) -> [UInt8] {
@@ -66,34 +68,31 @@ package enum Base64 {
         return self.decode(digits, as: .url)
     }
 
-    package static func isInURLAlphabet(_ byte: UInt8) -> Bool { self.digitValue(of: byte, as: .url) != nil }
+    package static func isInURLAlphabet(_ byte: UInt8) -> Bool { self.urlDigitValues[Int(byte)] < 64 }
 
     private static func decodeDigits(_ text: UnsafeRawBufferPointer, as form: Form) -> [UInt8]? {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(text.count * 3 / 4)
-        var (bits, count) = (UInt32(0), UInt32(0))
-        for character in text {
-            guard let value = self.digitValue(of: character, as: form) else { return nil }
-            bits = bits << 6 | value
-            count += 6
-            if count >= 8 {
-                count -= 8
-                bytes.append(UInt8(truncatingIfNeeded: bits >> count))
-                bits &= (1 << count) - 1
+        let values: [UInt8] = form == .url ? self.urlDigitValues : self.standardDigitValues
+        var (bits, count, allValues) = (UInt32(0), UInt32(0), UInt8(0))
+        let bytes = [UInt8](unsafeUninitializedCapacity: text.count * 3 / 4) { bytes, written in
+            for character in text {
+                let value: UInt8 = values[Int(character)]
+                allValues |= value
+                bits = bits &<< 6 | UInt32(value)
+                count &+= 6
+                guard count >= 8 else { continue }
+                count &-= 8
+                bytes[written] = UInt8(truncatingIfNeeded: bits &>> count)
+                written &+= 1
             }
         }
         // Reject nonzero leftover bits, and a lone trailing character, whose six bits cannot encode a byte.
-        return bits == 0 && count < 6 ? bytes : nil
+        return allValues < 64 && bits & ((1 << count) - 1) == 0 && count < 6 ? bytes : nil
     }
 
-    private static func digitValue(of digit: UInt8, as form: Form) -> UInt32? {
-        switch digit {
-        case UInt8(ascii: "A")...UInt8(ascii: "Z"): UInt32(digit - UInt8(ascii: "A"))
-        case UInt8(ascii: "a")...UInt8(ascii: "z"): UInt32(digit - UInt8(ascii: "a")) + 26
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): UInt32(digit - UInt8(ascii: "0")) + 52
-        case form == .url ? UInt8(ascii: "-") : UInt8(ascii: "+"): 62
-        case form == .url ? UInt8(ascii: "_") : UInt8(ascii: "/"): 63
-        default: nil
-        }
+    /// Returns the value of each byte as a digit, or 255 if it is not in the alphabet.
+    private static func digitValues(of alphabet: [UInt8]) -> [UInt8] {
+        var values: [UInt8] = Array(repeating: .max, count: 256)
+        for (value, digit) in alphabet.enumerated() { values[Int(digit)] = UInt8(value) }
+        return values
     }
 }

@@ -62,16 +62,18 @@ struct JSONValueParser {
     /// Parses a string whose opening quote has been consumed.
     private mutating func parseString() -> String? {
         var bytes: [UInt8] = []
-        while let byte = remaining.popFirst(), byte >= 0x20 {
-            switch byte {
+        while true {
+            let plain = remaining.prefix { $0 >= 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }
+            bytes += plain
+            remaining = remaining[plain.endIndex...]
+            switch remaining.popFirst() {
             case UInt8(ascii: "\""): return String(validating: bytes, as: UTF8.self)
             case UInt8(ascii: "\\"):
                 guard let scalar = parseEscape() else { return nil }
                 bytes += scalar.utf8
-            default: bytes.append(byte)
+            default: return nil
             }
         }
-        return nil
     }
 
     private mutating func parseEscape() -> Unicode.Scalar? {

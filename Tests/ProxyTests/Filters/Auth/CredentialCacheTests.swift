@@ -65,12 +65,46 @@ import Testing
         #expect(cache[key]?.expiry == expiry && cache.budget.bufferedBytes > 3_000)
     }
 
+    @Test func a_rejected_token_sends_all_tokens_to_the_queue_for_a_second() {
+        let cache = AuthResultCache()
+        func rank(_ result: PresentedCredential.VerificationResult, isQuick: Bool = true, at now: UInt64)
+            -> CredentialRank?
+        {
+            let key = CredentialKey(words: SIMD4(repeating: now))
+            let credential = PresentedCredential(cacheKey: key, client: AuthenticatedClient(), isQuickToVerify: isQuick)
+            {
+                (result, 10)
+            }
+            let rank = cache.verifyIfQuick(credential, now: now)?.rank
+            #expect(cache.cachedResult(of: credential, now: now)?.rank == rank)
+            return rank
+        }
+        let valid = PresentedCredential.VerificationResult.valid(AuthenticatedClient())
+        #expect(rank(valid, isQuick: false, at: 1) == nil)
+        #expect(rank(valid, at: 2) == .token)
+        #expect(rank(.invalid("forged"), at: 3) == .rejected)
+        #expect(rank(.invalid("forged"), at: 4) == nil)
+        #expect(rank(valid, at: 1_000_000_002) == nil)
+        #expect(rank(valid, at: 1_000_000_003) == .token)
+    }
+
+    @Test func a_cache_key_depends_on_where_its_parts_end() {
+        let cache = AuthResultCache()
+        let keys = [["ab", "c"], ["a", "bc"], ["abc"], ["abc", ""], ["ab", "c"]].map { parts in
+            cache.cacheKey(kind: "password") { key in for part in parts { key.add(part) } }
+        }
+        #expect(Set(keys).count == 4 && keys[0] == keys[4])
+    }
+
     @Test func requests_that_wait_for_a_result_are_bounded_in_bytes() {
         let (cache, gate, rejected) = (AuthResultCache(), DispatchSemaphore(value: 0), NIOLockedValueBox(0))
         let finished = DispatchSemaphore(value: 0)
         cache.setMemoryLimits(results: 1 << 20, waiting: 80 << 10)
         func verify(_ key: UInt8) {
-            let credential = PresentedCredential(cacheKey: [key], client: AuthenticatedClient()) {
+            let credential = PresentedCredential(
+                cacheKey: CredentialKey(words: SIMD4(repeating: UInt64(key))),
+                client: AuthenticatedClient()
+            ) {
                 gate.wait()
                 return (.invalid("wrong password"), 0)
             }

@@ -7,6 +7,7 @@ import HTTPClient
 import HTTPWire
 import NIOConcurrencyHelpers
 import NIOCore
+import Synchronization
 
 /// Caches password and token verification results across event loops and reloads.
 ///
@@ -22,7 +23,7 @@ final class AuthResultCache: Sendable {
 
     private struct State {
         /// The waiters of each verification in progress, by cache key.
-        var waiters: [[UInt8]: [Waiter]] = [:]
+        var waiters: [CredentialKey: [Waiter]] = [:]
         /// The memory of all waiters, which stay even if their clients have left.
         var waitingBytes: Int = 0
         var maxWaitingBytes: Int = .max
@@ -52,6 +53,8 @@ final class AuthResultCache: Sendable {
     private static let maxPendingPerClient = 32
     /// The size above which a request head is unusual.
     private static let largeHeadBytes: Int = 4_096
+    /// In nanoseconds.
+    private static let queueingTimeAfterRejection: UInt64 = 1_000_000_000
     /// The threads that verify credentials.
     private static let threads: BlockingQueue = BlockingQueue(
         maxThreads: max(1, ProcessLimits.usableCoreCount / 2),
@@ -62,7 +65,9 @@ final class AuthResultCache: Sendable {
         key: SymmetricKey(data: (0..<SHA256.byteCount).map { _ in UInt8.random(in: .min ... .max) })
     )
     private let state = NIOLockedValueBox(State())
-    let results: CredentialCache<[UInt8], PresentedCredential.VerificationResult> = CredentialCache()
+    /// The monotonic time until which no credential is verified on an event loop.
+    private let queuesAllUntil: Synchronization.Atomic<UInt64> = .init(0)
+    let results: CredentialCache<CredentialKey, PresentedCredential.VerificationResult> = CredentialCache()
 
     /// Limits the bytes of the cached results, and those of the requests that wait for a result.
     func setMemoryLimits(results: Int, waiting: Int) {
@@ -72,11 +77,11 @@ final class AuthResultCache: Sendable {
 
     /// Returns the key under which a credential is cached: an HMAC of the byte strings with a random per-process
     /// secret.
-    func cacheKey(credentialKind: String, components: [[UInt8]]) -> [UInt8] {
-        // Prefix each part with its length, so that different lists cannot produce the same HMAC input.
-        self.hmac.authenticationCode(
-            of: components.reduce(into: Array(credentialKind.utf8)) { $0 += Array(" \($1.count) ".utf8) + $1 }
-        )
+    func cacheKey(kind: StaticString, addParts: (inout CredentialKey.Builder) -> Void) -> CredentialKey {
+        var builder: CredentialKey.Builder = CredentialKey.Builder(self.hmac)
+        builder.add(UnsafeRawBufferPointer(kind))
+        addParts(&builder)
+        return builder.finish()
     }
 
     /// Returns the unexpired cached result for a credential, if any.
@@ -84,6 +89,15 @@ final class AuthResultCache: Sendable {
     /// `now` is monotonic time in nanoseconds.
     func cachedResult(of credential: PresentedCredential, now: UInt64) -> PresentedCredential.VerificationResult? {
         self.results[credential.cacheKey].flatMap { now < $0.expiry ? $0.value : nil }
+    }
+
+    /// Verifies a credential on the calling event loop if that costs less than queueing it; otherwise returns nil.
+    ///
+    /// Only an issuer can create valid tokens, but anyone can send invalid ones. A rejection therefore sends all
+    /// tokens to the fair queue for a while, so that a flood cannot occupy the loops.
+    func verifyIfQuick(_ credential: PresentedCredential, now: UInt64) -> PresentedCredential.VerificationResult? {
+        guard credential.isQuickToVerify, now >= self.queuesAllUntil.load(ordering: .relaxed) else { return nil }
+        return self.verifyAndCache(credential, now: now)
     }
 
     /// Verifies a credential, or joins a verification of the same credential that is in progress.
@@ -137,7 +151,16 @@ final class AuthResultCache: Sendable {
         // Lower this thread's priority so that password hashing does not delay the event loops. On Linux the priority
         // is per thread.
         setpriority(CInt(PRIO_PROCESS.rawValue), 0, 10)
+        self.complete(credential, with: self.verifyAndCache(credential, now: now))
+    }
+
+    private func verifyAndCache(_ credential: PresentedCredential, now: UInt64)
+        -> PresentedCredential.VerificationResult
+    {
         let (result, lifetime) = credential.verify()
+        if credential.isQuickToVerify, result.rank == .rejected {
+            self.queuesAllUntil.max(now &+ Self.queueingTimeAfterRejection, ordering: .relaxed)
+        }
         if lifetime > 0 {
             self.results.insert(
                 .init(value: result, bytes: result.byteCount, expiry: now &+ lifetime),
@@ -145,7 +168,7 @@ final class AuthResultCache: Sendable {
                 rank: result.rank
             )
         }
-        self.complete(credential, with: result)
+        return result
     }
 
     private func complete(_ credential: PresentedCredential, with result: PresentedCredential.VerificationResult?) {

@@ -1,3 +1,4 @@
+import HTTPWire
 import Routing
 
 struct AuthenticatedClient: Sendable {
@@ -15,7 +16,7 @@ struct AuthenticatedClient: Sendable {
 
     init(userName: String, identityHeaders: [RawHeader]) {
         self.userName = userName
-        self.identityHeaders = IdentityHeaderLines(identityHeaders)
+        if !identityHeaders.isEmpty { self.identityHeaders = IdentityHeaderLines(identityHeaders) }
     }
 
     /// Creates an authenticated client from the headers that describe the user to the backend.
@@ -24,16 +25,23 @@ struct AuthenticatedClient: Sendable {
     /// one like `X-Auth-Request-Email`, then `fallback`. Other headers are not used, because the name is logged and
     /// they may hold secrets.
     init(_ lines: [RawHeader], fallback: String = "") {
-        self.identityHeaders = IdentityHeaderLines(lines)
-        func firstHeaderValue(_ nameSuffixes: String...) -> String? {
+        func firstHeaderValue(_ nameSuffixes: [StaticString]) -> String? {
             let line = lines.first { line in
-                let name = line.name.lowercased().replacing("_", with: "-")
-                return !line.value.isEmpty && nameSuffixes.contains { name.hasSuffix($0) }
+                !line.value.isEmpty
+                    && line.name.withBytes { name in nameSuffixes.contains { Self.name(name, endsIn: $0) } }
             }
             return line.map { String(decoding: $0.value, as: UTF8.self) }
         }
-        self.userName =
-            firstHeaderValue("user", "username", "user-name", "user-id", "userid") ?? firstHeaderValue("email")
-            ?? fallback
+        let name: String? = firstHeaderValue(Self.userNameSuffixes) ?? firstHeaderValue(["email"])
+        self.init(userName: name ?? fallback, identityHeaders: lines)
+    }
+
+    private static let userNameSuffixes: [StaticString] = [
+        "user", "username", "user-name", "user_name", "user-id", "user_id", "userid",
+    ]
+
+    private static func name(_ name: UnsafeRawBufferPointer, endsIn suffix: StaticString) -> Bool {
+        let end = UnsafeRawBufferPointer(rebasing: name.suffix(suffix.utf8CodeUnitCount))
+        return ASCII.equals(end, lowercase: UnsafeRawBufferPointer(suffix))
     }
 }

@@ -6,7 +6,7 @@ import Routing
 
 /// Implements `basic_auth` and `jwt`: admits requests with a valid password or token.
 ///
-/// A request whose credential is not cached is suspended while another thread verifies it.
+/// A request whose credential is neither cached nor quick to verify is suspended while another thread verifies it.
 final class CredentialFilter: HTTPFilter {
     let authenticator: any Authenticator
     private let authVerdictConverter: AuthVerdictHandler
@@ -17,7 +17,7 @@ final class CredentialFilter: HTTPFilter {
     }
 
     func credential(in request: RequestView, _ context: FilterContext) -> PresentedCredential? {
-        self.authenticator.credential(in: request, queryToken: context.state(ExtractedQueryAuthToken.self).value)
+        self.authenticator.credential(in: request, queryToken: context.activeState(ExtractedQueryAuthToken.self)?.value)
     }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
@@ -30,7 +30,7 @@ final class CredentialFilter: HTTPFilter {
             )
         }
         let (cache, address, now) = (self.authenticator.authCache, request.client.address, context.worker.now)
-        switch cache.cachedResult(of: credential, now: now) {
+        switch cache.cachedResult(of: credential, now: now) ?? cache.verifyIfQuick(credential, now: now) {
         case .unavailable?, nil: break
         case let cached:
             return self.filterResult(of: self.verdict(on: credential, cached), on: credential, request, context)

@@ -5,10 +5,11 @@ import NIOCore
 import Routing
 
 /// Implements `forward_auth`: an external service authorizes each request based on its headers.
-struct ForwardAuthService: Sendable {
+final class ForwardAuthService: Sendable {
     /// The auth response headers that are copied to the backend request.
     private let authHeaderNamesCopiedToBackend: [String]
-    private let subrequestPath: String
+    /// The subrequest up to the value of `Host`.
+    private let subrequestStart: [UInt8]
     /// The `Host` of the subrequest.
     ///
     /// Nil uses the client's.
@@ -28,7 +29,7 @@ struct ForwardAuthService: Sendable {
     init(_ service: Route.ForwardAuth, withholding variants: HeaderNameSpellingMatcher?) throws {
         self.headerNameVariantsToStrip = variants
         self.authHeaderNamesCopiedToBackend = service.copiedResponseHeaders
-        self.subrequestPath = service.path
+        self.subrequestStart = Array("GET \(service.path) HTTP/1.1\r\nHost: ".utf8)
         self.preAuthRequestChanges = service.precedingChanges
         self.subrequestHost = service.host
         self.loginRedirectPolicy = LoginRedirectPolicy(service.loginRedirectAudience)
@@ -66,33 +67,36 @@ struct ForwardAuthService: Sendable {
     /// use. A known service gets only the ones it reads, because a long URL could overflow its header buffer.
     private func makeSubrequest(for request: RequestView, path: ForwardAuthRequestPath) -> ByteBuffer {
         let (parser, bytes) = (request.parser, request.headBytes)
-        var head = ByteBuffer(string: "GET \(self.subrequestPath) HTTP/1.1\r\nHost: ")
-        head.writeString(self.subrequestHost ?? Self.originalHost(of: request))
-        head.writeString("\r\nConnection: close\r\n")
+        var head: [UInt8] = []
+        head.reserveCapacity(parser.headLength + 512)
+        head += self.subrequestStart
+        let originalHost: String = Self.originalHost(of: request)
+        head.append(text: self.subrequestHost ?? originalHost)
+        head.append(literal: "\r\nConnection: close\r\n")
+        let identityNames: HeaderNameSet? = request.identityHeaders?.ignoredClientHeaderNames
         for index in 0..<parser.headerCount {
             let field = parser.header(index)
+            let name: UnsafeRawBufferPointer = field.name.slice(of: bytes)
             // Drop client-supplied identity headers, which the service might trust.
-            if request.identityHeaders?.ignoredClientHeaderNames.contains(field.name.slice(of: bytes)) == true {
+            guard identityNames?.contains(name) != true, self.shouldForwardHeader(named: name, field.knownHeader) else {
                 continue
             }
-            if self.headerNameVariantsToStrip?.contains(field.name.slice(of: bytes)) == true { continue }
-            let name = String(decoding: field.name.slice(of: bytes), as: UTF8.self).lowercased()
-            if self.shouldForwardHeader(named: name, field.knownHeader) { head.writeBytes(field.line.slice(of: bytes)) }
+            head.append(bytes: field.line.slice(of: bytes))
         }
-        if !path.strippedPrefix.isEmpty { head.writeString("X-Forwarded-Prefix: \(path.strippedPrefix)\r\n") }
-        let method = Array(parser.request.methodName.slice(of: bytes))
-        let (uri, url) = Self.originalTarget(of: request, subrequestPath: path.bytes)
+        if !path.strippedPrefix.isEmpty { head.appendHeader("X-Forwarded-Prefix", text: path.strippedPrefix) }
+        let (uri, url) = Self.originalTarget(of: request, host: originalHost, subrequestPath: path.bytes)
         for header in self.originalMethodAndURLHeaders {
-            let value =
-                switch header {
-                case .forwardedMethod, .originalMethod: method
-                case .forwardedURI, .originalURI: uri
-                case .originalURL: url
-                }
-            head.write((header.rawValue, value))
+            head.append(text: header.rawValue)
+            head.append(literal: ": ")
+            switch header {
+            case .forwardedMethod, .originalMethod: head.append(bytes: parser.request.methodName.slice(of: bytes))
+            case .forwardedURI, .originalURI: head += uri
+            case .originalURL: head += url
+            }
+            head.append(literal: "\r\n")
         }
-        head.writeString("\r\n")
-        return head
+        head.append(literal: "\r\n")
+        return ByteBuffer(bytes: head)
     }
 
     /// A header that describes the original request to the service.
@@ -118,16 +122,24 @@ struct ForwardAuthService: Sendable {
     }
 
     /// Returns the path with the request's query, and the absolute URL.
-    private static func originalTarget(of request: RequestView, subrequestPath: [UInt8]) -> (uri: [UInt8], url: [UInt8])
-    {
+    private static func originalTarget(of request: RequestView, host: String, subrequestPath: [UInt8]) -> (
+        uri: [UInt8], url: [UInt8]
+    ) {
         let head = request.parser.request
-        let origin = Array("\(request.client.scheme)://\(Self.originalHost(of: request))".utf8)
+        var origin: [UInt8] = []
+        origin.reserveCapacity(16 + host.utf8.count + subrequestPath.count + head.query.count)
+        origin.append(literal: request.client.isSecure ? "https://" : "http://")
+        origin.append(text: host)
         // `OPTIONS *` targets the whole server, so its URL has no path (RFC 9110 section 7.1).
         let hasPath = head.targetForm != .asterisk && !head.path.isEmpty
         if head.method == .options, !hasPath, !head.hasQuery { return (Array("*".utf8), origin) }
         var uri = subrequestPath
-        if head.hasQuery { uri += [UInt8(ascii: "?")] + head.query.slice(of: request.headBytes) }
-        return (uri, origin + uri)
+        if head.hasQuery {
+            uri.append(UInt8(ascii: "?"))
+            uri.append(bytes: head.query.slice(of: request.headBytes))
+        }
+        origin += uri
+        return (uri, origin)
     }
 
     private static let forwardedHostHeader = RequestHeaderLookup("x-forwarded-host")
@@ -155,31 +167,27 @@ struct ForwardAuthService: Sendable {
         }
     }
 
-    private func shouldForwardHeader(named name: String, _ knownHeader: KnownHeader) -> Bool {
+    private func shouldForwardHeader(named name: UnsafeRawBufferPointer, _ knownHeader: KnownHeader) -> Bool {
         guard !Self.isHostFramingOrHopByHop(knownHeader), EffectiveClientInfo().trusts(knownHeader) else {
             return false
         }
-        return self.headerNamesSentToAuthService?.contains(name) != false
-            && !Array(name.utf8).withUnsafeBytes { Self.excludedHeaders.contains($0) }
+        return !Self.excludedHeaders.contains(name) && self.headerNameVariantsToStrip?.contains(name) != true
+            && self.headerNamesSentToAuthService?.contains(String(lowercase: name)) != false
     }
 
     // MARK: The service's response
 
     /// Maps the service's response to a verdict on the request.
     func verdict(from response: ForwardAuthResponse, for request: RequestView) -> Authentication.Verdict {
-        let cookies = response.headers.filter { $0.name.lowercased() == "set-cookie" }
+        let cookies = response.headers(named: "Set-Cookie")
         switch response.status {
         case 200..<300:
-            let lines = self.authHeaderNamesCopiedToBackend.flatMap { name in
-                response.headers.filter { $0.name.lowercased() == name.lowercased() }.map {
-                    (name: name, value: $0.value)
-                }
-            }
+            let lines: [RawHeader] = self.authHeaderNamesCopiedToBackend.flatMap(response.headers(named:))
             return .admitted(AuthenticatedClient(lines), cookies: cookies)
         case 401:
             guard let loginRedirect = self.loginRedirect, loginRedirect.shouldRedirect(request) else { break }
-            let (uri, url) = Self.originalTarget(of: request, subrequestPath: Array(request.path))
             let host = Self.originalHost(of: request)
+            let (uri, url) = Self.originalTarget(of: request, host: host, subrequestPath: Array(request.path))
             return .customResponse(
                 loginRedirect.redirectResponse(
                     for: request,

@@ -32,10 +32,11 @@ struct PresentedCredential: Sendable {
         }
     }
 
-    /// The cache key: an HMAC of the credential and the data it is verified against, which reveals neither.
-    let cacheKey: [UInt8]
+    let cacheKey: CredentialKey
     /// The client's identity if the credential is valid.
     let client: AuthenticatedClient
+    /// Whether verifying takes no longer than a TLS handshake.
+    var isQuickToVerify: Bool = false
     /// Verifies the credential, which may be slow, and returns the result with its cache lifetime in nanoseconds.
     let verify: @Sendable () -> (VerificationResult, lifetime: UInt64)
 }
@@ -98,10 +99,11 @@ struct BasicAuthenticator: Authenticator {
         let users = self.currentPasswordTable()
         let hash = users.hash(ofUser: credentials.user)?.encodedHash ?? ""
         return PresentedCredential(
-            cacheKey: self.authCache.cacheKey(
-                credentialKind: "password",
-                components: [credentials.user.utf8, hash.utf8].map { Array($0) } + [credentials.password]
-            ),
+            cacheKey: self.authCache.cacheKey(kind: "password") { key in
+                key.add(credentials.user)
+                key.add(hash)
+                key.add(credentials.password)
+            },
             client: AuthenticatedClient(
                 userName: credentials.user,
                 identityHeaders: self.userHeaderName.map {
@@ -122,7 +124,7 @@ struct BasicAuthenticator: Authenticator {
 }
 
 /// Implements `jwt`: authentication with JSON Web Tokens.
-struct JWTAuthenticator: Authenticator {
+final class JWTAuthenticator: Authenticator {
     /// Cache lifetimes: seconds for a valid token, nanoseconds for an invalid one, which may become valid soon.
     private static let cacheLifetimes: (validSeconds: Double, invalidNanoseconds: UInt64) = (300, 1_000_000_000)
 
@@ -141,7 +143,7 @@ struct JWTAuthenticator: Authenticator {
     /// A digest of the validation rules and claim headers.
     ///
     /// It is part of each token's auth cache key, because routes with different rules may share JWT signing keys.
-    private let validationRulesDigest: [UInt8]
+    private let validationRulesDigest: CredentialKey
     private let authorizationHeader = RequestHeaderLookup("authorization")
 
     /// Loads the JWT signing keys through `authCache`, and throws if the key file is invalid.
@@ -168,13 +170,13 @@ struct JWTAuthenticator: Authenticator {
         // authenticators.
         let own = oidc == nil && settings.inheritedPolicy == nil ? [] : ["\(UInt64.random(in: .min ... .max))"]
         let lists = [settings.issuers, settings.audiences, self.claimHeaders.flatMap { [$0.name, $0.value] }, own]
-        self.validationRulesDigest = authCache.cacheKey(
-            credentialKind: "rules",
-            components: ["\(self.validationRules.leewaySeconds)", "\(settings.acceptsAnyAudience)"].map {
-                Array($0.utf8)
+        let scalars: [String] = ["\(self.validationRules.leewaySeconds)", "\(settings.acceptsAnyAudience)"]
+        self.validationRulesDigest = authCache.cacheKey(kind: "rules") { key in
+            for list in [scalars] + lists {
+                key.add(number: UInt64(list.count))
+                for text in list { key.add(text) }
             }
-                + lists.flatMap { list in [Array("\(list.count)".utf8)] + list.map { Array($0.utf8) } }
-        )
+        }
     }
 
     func credential(in request: RequestView, queryToken token: [UInt8]?) -> PresentedCredential? {
@@ -190,49 +192,55 @@ struct JWTAuthenticator: Authenticator {
             }
         guard let text = sent ?? token else { return nil }
         guard let keys = self.signingKeys() else {
-            return PresentedCredential(cacheKey: [], client: AuthenticatedClient()) {
+            return PresentedCredential(cacheKey: CredentialKey(), client: AuthenticatedClient()) {
                 (.unavailable("JWT signing keys (JWKS) not fetched yet"), 0)
             }
         }
-        let (rules, claims, onUnknownSigningKey, oidc) = (
-            self.validationRules, self.claimHeaders, self.onUnknownSigningKey, self.oidc
-        )
         // The cache key includes the key set's generation, so a cached result never applies to other JWT signing keys.
-        let key = self.authCache.cacheKey(
-            credentialKind: "token",
-            components: [Array("\(keys.generation)".utf8), self.validationRulesDigest, text]
-        )
-        return PresentedCredential(cacheKey: key, client: AuthenticatedClient()) { [inheritedPolicy] in
-            let now = Int(WallClock.unixSeconds)
-            do throws(JWTError) {
-                let token = try VerifiedJWT(text, keys: keys.content, rules: rules, now: now)
-                let left =
-                    token.expiresAtUnixSeconds.map { $0 + Double(rules.leewaySeconds) - Double(now) }
-                    ?? Self.cacheLifetimes.validSeconds
-                if let policy = inheritedPolicy ?? oidc?.policy,
-                    inheritedPolicy == nil || policy.covers(issuer: token.claims["iss"]?.string ?? ""),
-                    let denial = OIDCAllowRuleEvaluator(token.claims, policy: policy).denialMessage
-                {
-                    return (.invalid(denial), Self.cacheLifetimes.invalidNanoseconds)
-                }
-                var lines: [RawHeader] = claims.compactMap { claim in
-                    token.claim(atPath: claim.value)?.headerValue.map { (claim.name, Array($0.utf8)) }
-                }
-                if let oidc, claims.isEmpty { lines = token.claims.backendHeaders(for: oidc) }
-                if let oidc, token.claims.isEmailMarkedUnverified {
-                    // The token marks its email as unverified, so omit it from the headers that OIDC logins also fill
-                    // with the email. A backend could otherwise mistake it for a logged-in user's address.
-                    let emailHeaders = [claims, oidc.claimHeaders].map { headers in
-                        headers.filter { $0.value == "email" }.map { $0.name.lowercased() }
-                    }
-                    lines.removeAll { line in emailHeaders.allSatisfy { $0.contains(line.name.lowercased()) } }
-                }
-                let client = AuthenticatedClient(lines, fallback: token.claim(atPath: "sub")?.headerValue ?? "")
-                return (.valid(client), UInt64(min(left, Self.cacheLifetimes.validSeconds) * 1e9))
-            } catch {
-                if error == .unknownKey { onUnknownSigningKey() }
-                return (.invalid(error.message), Self.cacheLifetimes.invalidNanoseconds)
+        let key: CredentialKey = self.authCache.cacheKey(kind: "token") { key in
+            key.add(number: keys.generation)
+            key.add(self.validationRulesDigest)
+            key.add(text)
+        }
+        return PresentedCredential(
+            cacheKey: key,
+            client: AuthenticatedClient(),
+            isQuickToVerify: keys.content.isQuickToUse
+        ) {
+            self.verify(text, keys: keys.content)
+        }
+    }
+
+    private func verify(_ text: [UInt8], keys: JWKSet) -> (PresentedCredential.VerificationResult, lifetime: UInt64) {
+        let (rules, claims, now) = (self.validationRules, self.claimHeaders, Int(WallClock.unixSeconds))
+        do throws(JWTError) {
+            let token = try VerifiedJWT(text, keys: keys, rules: rules, now: now)
+            let left =
+                token.expiresAtUnixSeconds.map { $0 + Double(rules.leewaySeconds) - Double(now) }
+                ?? Self.cacheLifetimes.validSeconds
+            if let policy = self.inheritedPolicy ?? self.oidc?.policy,
+                self.inheritedPolicy == nil || policy.covers(issuer: token.claims["iss"]?.string ?? ""),
+                let denial = OIDCAllowRuleEvaluator(token.claims, policy: policy).denialMessage
+            {
+                return (.invalid(denial), Self.cacheLifetimes.invalidNanoseconds)
             }
+            var lines: [RawHeader] = claims.compactMap { claim in
+                token.claim(atPath: claim.value)?.headerValue.map { (claim.name, Array($0.utf8)) }
+            }
+            if let oidc = self.oidc, claims.isEmpty { lines = token.claims.backendHeaders(for: oidc) }
+            if let oidc = self.oidc, token.claims.isEmailMarkedUnverified {
+                // The token marks its email as unverified, so omit it from the headers that OIDC logins also fill
+                // with the email. A backend could otherwise mistake it for a logged-in user's address.
+                let emailHeaders = [claims, oidc.claimHeaders].map { headers in
+                    headers.filter { $0.value == "email" }.map { $0.name.lowercased() }
+                }
+                lines.removeAll { line in emailHeaders.allSatisfy { $0.contains(line.name.lowercased()) } }
+            }
+            let client = AuthenticatedClient(lines, fallback: token.claim(atPath: "sub")?.headerValue ?? "")
+            return (.valid(client), UInt64(min(left, Self.cacheLifetimes.validSeconds) * 1e9))
+        } catch {
+            if error == .unknownKey { self.onUnknownSigningKey() }
+            return (.invalid(error.message), Self.cacheLifetimes.invalidNanoseconds)
         }
     }
 

@@ -9,6 +9,10 @@ import Routing
 ///
 /// A context is valid only during the call that it is passed to.
 struct FilterContext {
+    private static let trustedSubrequestHeaders: TrustedForwardingHeaders = [
+        .standard, .xForwardedHost, .xForwardedPrefix, .others,
+    ]
+
     private let exchange: Exchange
 
     init(_ exchange: Exchange) { self.exchange = exchange }
@@ -18,6 +22,13 @@ struct FilterContext {
 
     /// Returns the request's ``FilterState`` of the given type, which from then on receives the request's events.
     func state<State: FilterState>(_ type: State.Type) -> State { self.exchange.filterStates.activate(type) }
+
+    /// Returns the request's ``FilterState`` of the given type if a filter has already asked for it.
+    func activeState<State: FilterState>(_ stateType: State.Type) -> State? {
+        self.exchange.filterStates.activeStates.first { type(of: $0) == stateType }.map {
+            unsafeDowncast($0, to: State.self)
+        }
+    }
 
     // MARK: The client
 
@@ -94,8 +105,8 @@ struct FilterContext {
         SubrequestConnection.send(
             head,
             for: client,
-            through: self.exchange.snapshot.makeSubrequestListener(with: router),
-            trustedHeaders: [.standard, .xForwardedHost, .xForwardedPrefix, .others],
+            through: self.exchange.snapshot.subrequestListener(for: router),
+            trustedHeaders: Self.trustedSubrequestHeaders,
             completion: completion
         )
     }

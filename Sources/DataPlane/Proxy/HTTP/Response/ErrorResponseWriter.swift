@@ -51,7 +51,12 @@ struct ErrorResponseWriter: Sendable {
         head.append(literal: reason.proxyStatusErrorType)
         head.append(literal: "\r\n")
         if let retryAfterSeconds { head.appendHeader("Retry-After", text: String(retryAfterSeconds)) }
-        return ByteBuffer(localHead: &head, hstsValue: hstsValue, connection: connection, body: hasBody ? text.body : [])
+        return ByteBuffer(
+            localHead: &head,
+            hstsValue: hstsValue,
+            connection: connection,
+            body: hasBody ? text.body : []
+        )
     }
 
     /// Serializes a response that replaces a backend's error response.

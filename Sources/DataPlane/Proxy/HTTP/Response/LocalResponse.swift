@@ -193,7 +193,12 @@ extension RouteGeneratedResponse {
         head += self.head
         head.appendHeader("Date", text: date)
         let body: [UInt8] = hasBody ? self.body : []
-        return ByteBuffer(localHead: &head, hstsValue: self.hasHSTS ? nil : hstsValue, connection: connection, body: body)
+        return ByteBuffer(
+            localHead: &head,
+            hstsValue: self.hasHSTS ? nil : hstsValue,
+            connection: connection,
+            body: body
+        )
     }
 }
 
