@@ -3,7 +3,7 @@
 /// Compare it only with other vectors: Swift compiles a comparison with a scalar into slow byte-by-byte code.
 private typealias ByteVector = SIMD16<UInt8>
 
-/// SIMD byte searches in HTTP message heads.
+/// SIMD byte searches in HTTP messages.
 ///
 /// No search reads at or beyond its `end` offset.
 extension UnsafeRawPointer {
@@ -54,6 +54,21 @@ extension UnsafeRawPointer {
         return offset
     }
 
+    /// The offset of the first quote, backslash or byte below the space in `start..<end`, or `end`.
+    package func firstJSONStringDelimiter(from start: Int, to end: Int) -> Int {
+        var offset: Int = start
+        while offset &+ 16 <= end {
+            if let index = self.loadVector(at: offset).firstJSONStringDelimiter { return offset &+ index }
+            offset &+= 16
+        }
+        while offset < end {
+            let byte: UInt8 = self[octet: offset]
+            if byte < Octet.space || byte == Octet.quote || byte == Octet.backslash { break }
+            offset &+= 1
+        }
+        return offset
+    }
+
     /// Whether the first `count` bytes, at least eight, are all lowercase letters or hyphens.
     @inline(__always)
     func isLowercaseOrHyphens(count: Int) -> Bool {
@@ -85,6 +100,14 @@ extension ByteVector {
         Self.firstTrueIndex(
             (self .< ByteVector(repeating: Octet.space)) .| (self .== ByteVector(repeating: Octet.delete))
         )
+    }
+
+    @inline(__always)
+    fileprivate var firstJSONStringDelimiter: Int? {
+        let (isQuote, isBackslash) = (
+            self .== ByteVector(repeating: Octet.quote), self .== ByteVector(repeating: Octet.backslash)
+        )
+        return Self.firstTrueIndex((self .< ByteVector(repeating: Octet.space)) .| isQuote .| isBackslash)
     }
 
     @inline(__always)

@@ -168,18 +168,15 @@ struct JSONScanner {
 
     /// Scans a string up to its end, an escape or the end of the chunk, and returns the next index.
     private mutating func scanString(_ bytes: UnsafeRawBufferPointer, from start: Int) -> Int {
-        var end = start
-        while end < bytes.count {
-            let byte = bytes[end]
-            if byte < 0x20 || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { break }
-            end += 1
-        }
+        var tokenizer = JSONTokenizer(bytes: bytes, position: start)
+        let hasDelimiter: Bool = tokenizer.skipPlainText()
+        let end: Int = tokenizer.position
         if self.isCapturing { self.token.append(UnsafeRawBufferPointer(rebasing: bytes[start..<end])) }
-        guard end < bytes.count else { return end }
+        guard hasDelimiter else { return end }
         switch bytes[end] {
         case UInt8(ascii: "\""): self.endString()
         case UInt8(ascii: "\\"):
-            var tokenizer = JSONTokenizer(bytes: bytes, position: end + 1)
+            tokenizer.position += 1
             if let scalar = tokenizer.parseEscape() {
                 if self.isCapturing { for unit in scalar.utf8 { self.token.append(unit) } }
                 return tokenizer.position

@@ -75,7 +75,7 @@ struct JSONTokenizer {
         var text: [UInt8] = []
         // The start of the bytes not yet copied to `text`.
         var rest = start
-        while self.position < self.bytes.count {
+        while self.skipPlainText() {
             let byte = self.bytes[self.position]
             self.position += 1
             switch byte {
@@ -93,13 +93,17 @@ struct JSONTokenizer {
                     text += scalar.utf8
                 }
                 rest = self.position
-            case 0..<0x20:
-                return nil
             default:
-                break
+                return nil
             }
         }
         return nil
+    }
+
+    /// Moves to the next quote, backslash or control character in a string; false if the input ends first.
+    mutating func skipPlainText() -> Bool {
+        self.position = self.bytes.baseAddress?.firstJSONStringDelimiter(from: self.position, to: self.bytes.count) ?? 0
+        return self.position < self.bytes.count
     }
 
     /// Parses the escape sequence after a backslash.
