@@ -9,7 +9,7 @@ package final class RuleMatchingCPUBudget {
     ///
     /// A step in progress may overrun it by a few milliseconds.
     static let maxCPUNanoseconds: Int64 = 20_000_000
-    /// The number of work steps (bytes read or values compared) between reads of the CPU clock, which cost a system call.
+    /// The number of work steps (bytes read or values compared) between reads of the CPU clock.
     ///
     /// That many steps take tens of microseconds.
     private static let stepsPerClockCheck = 16_384
@@ -22,6 +22,10 @@ package final class RuleMatchingCPUBudget {
     /// It makes these searches check the CPU clock at least as often as searches in long values do.
     private static let stepsPerRegexStartOffset = stepsPerClockCheck / CostBoundedLongRegexSearch.maxOffsetsPerWindow
 
+    /// How long the monotonic clock stands in for the CPU clock, and so the greatest error of a reading.
+    private static let maxExtrapolatedNanoseconds: Int64 = 500_000
+
+    private var lastReading: (cpu: Int64, monotonic: Int64)?
     private var stepsSinceClockCheck = 0
     private var startCPUNanoseconds: Int64?
     private var previouslyUsedNanoseconds: Int64 = 0
@@ -53,7 +57,7 @@ package final class RuleMatchingCPUBudget {
     ///
     /// Work before the first clock check is not measured.
     package var usedNanoseconds: Int64 {
-        self.previouslyUsedNanoseconds + (self.startCPUNanoseconds.map { Self.cpuTime() - $0 } ?? 0)
+        self.previouslyUsedNanoseconds + (self.startCPUNanoseconds.map { max(0, self.cpuTime() - $0) } ?? 0)
     }
 
     /// Makes sure that the work from now on is measured.
@@ -97,14 +101,26 @@ package final class RuleMatchingCPUBudget {
     func checkCPUTimeLimit() {
         self.stepsSinceClockCheck = 0
         self.clockCheckCount += 1
-        if self.startCPUNanoseconds == nil { self.startCPUNanoseconds = Self.cpuTime() }
+        if self.startCPUNanoseconds == nil { self.startCPUNanoseconds = self.cpuTime() }
         if self.usedNanoseconds > Self.maxCPUNanoseconds { self.isExhausted = true }
     }
 
     /// This thread's CPU time in nanoseconds, which is independent of machine load.
-    private static func cpuTime() -> Int64 {
+    ///
+    /// Reading it takes a system call, so a recent reading is extrapolated.
+    private func cpuTime() -> Int64 {
+        let now: Int64 = Self.nanoseconds(on: CLOCK_MONOTONIC)
+        if let last = self.lastReading, now - last.monotonic < Self.maxExtrapolatedNanoseconds {
+            return last.cpu + now - last.monotonic
+        }
+        let cpu: Int64 = Self.nanoseconds(on: CLOCK_THREAD_CPUTIME_ID)
+        self.lastReading = (cpu, now)
+        return cpu
+    }
+
+    private static func nanoseconds(on clock: clockid_t) -> Int64 {
         var time = timespec()
-        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        clock_gettime(clock, &time)
         return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
     }
 }
