@@ -54,12 +54,8 @@ struct ConnectionDispatcher: Sendable {
         let client = SocketConnection(connection.socket, of: connection.clientAddress, on: loop, whenClosed: onClose)
         let listener = self.listener
         self.worker.unloggedFailures.addIfAtConnectionLimit(listener)
-        // The PROXY protocol, TLS and overload rejection need a channel pipeline.
-        let isSecure = listener.current.settings.tls != nil
-        let isPlain =
-            !isSecure
-            && !listener.current.settings.peerPolicy.proxyProtocolPeers.contains(connection.clientAddress?.address)
-        guard isPlain || listener.current.settings.tcpRouter != nil && !isSecure, self.worker.canAcceptClient else {
+        // TLS and overload rejection need a channel pipeline.
+        guard listener.current.settings.tls == nil, self.worker.canAcceptClient else {
             client.serve { try ClientChannelInitializer.configure($0, dispatcher: self) }
             return
         }
@@ -67,7 +63,12 @@ struct ConnectionDispatcher: Sendable {
         if let router = listener.current.settings.tcpRouter {
             TCPProxyStream.begin(on: client, dispatcher: self, router: router)
         } else {
-            ClientConnection(worker: self.worker, listener: listener).begin(on: client)
+            let isProxied: Bool = listener.current.settings.peerPolicy.proxyProtocolPeers.contains(
+                connection.clientAddress?.address
+            )
+            let http = ClientConnection(worker: self.worker, listener: listener, expectsProxyHeader: isProxied)
+            http.begin(on: client)
+            if isProxied { client.delegate = ProxyProtocolHeaderReader(for: http) }
         }
         client.open()
         client.delegate?.connected()
