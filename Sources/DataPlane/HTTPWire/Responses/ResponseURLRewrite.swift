@@ -73,14 +73,14 @@ package struct ResponseURLRewrite: Sendable {
         var copied = 0
         for line in HeaderLines(head) {
             guard let value = self.rewriteHeaderValue(of: line, context) else { continue }
-            output += head[copied..<line.range.lowerBound]
-            output += line.name
-            output += [Octet.colon, Octet.space]
-            output += value
-            output += [Octet.carriageReturn, Octet.lineFeed]
+            if copied == 0 { output.reserveCapacity(head.count + 256) }
+            output.append(bytes: UnsafeRawBufferPointer(rebasing: head[copied..<line.range.lowerBound]))
+            value.withUnsafeBytes { output.appendHeader(line.name, $0) }
             copied = line.range.upperBound
         }
-        return copied == 0 ? nil : output + head[copied...]
+        guard copied > 0 else { return nil }
+        output.append(bytes: UnsafeRawBufferPointer(rebasing: head[copied...]))
+        return output
     }
 
     private func rewriteHeaderValue(of line: HeaderLines.Line, _ context: RequestContext) -> [UInt8]? {
@@ -190,17 +190,22 @@ package struct ResponseURLRewrite: Sendable {
 
     private func rewriteSetCookie(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         var output: [UInt8] = []
-        var isChanged = false
-        for (index, part) in text.split(separator: Octet.semicolon, omittingEmptySubsequences: false).enumerated() {
-            let attribute =
-                index > 0 ? self.rewriteCookieAttribute(UnsafeRawBufferPointer(rebasing: part), context) : nil
-            if attribute != nil { isChanged = true }
+        var (copied, end): (Int, Int) = (0, text.firstIndex(of: Octet.semicolon) ?? text.count)
+        while end < text.count {
+            let semicolon: Int = end
+            end = text[(semicolon + 1)...].firstIndex(of: Octet.semicolon) ?? text.count
+            let original = UnsafeRawBufferPointer(rebasing: text[(semicolon + 1)..<end])
+            guard let attribute = self.rewriteCookieAttribute(original, context) else { continue }
+            if copied == 0 { output.reserveCapacity(text.count + 64) }
             // An empty result removes the Domain attribute, so that the cookie applies only to the requested host.
-            if let attribute, attribute.isEmpty { continue }
-            if index > 0 { output.append(Octet.semicolon) }
-            output += attribute ?? Array(part)
+            let kept: Int = attribute.isEmpty ? semicolon : semicolon + 1
+            output.append(bytes: UnsafeRawBufferPointer(rebasing: text[copied..<kept]))
+            output += attribute
+            copied = end
         }
-        return isChanged ? output : nil
+        guard copied > 0 else { return nil }
+        output.append(bytes: UnsafeRawBufferPointer(rebasing: text[copied...]))
+        return output
     }
 
     /// Returns the rewritten cookie attribute: empty to remove it, nil to keep it.

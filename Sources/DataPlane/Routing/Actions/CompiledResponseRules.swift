@@ -18,16 +18,12 @@ package final class CompiledResponseRules: Sendable {
         }
 
         /// Whether any header with this name satisfies the condition.
-        func matches(for headers: [Header], _ budget: RuleMatchingCPUBudget) -> Bool {
-            let values = headers.filter { $0.isNamed(self.name) }.map(\.value)
-            return switch self.value {
-            case .exact(let text): values.contains { $0.elementsEqual(text.utf8) }
-            case .prefix(let text): values.contains { $0.starts(with: text.utf8) }
-            case .regex:
-                values.contains { value in
-                    value.withUnsafeBytes { self.regex?.matches($0, within: budget) == true }
-                }
-            case .present(let isWanted): values.isEmpty != isWanted
+        func matches(for headers: EditableHeaders, _ budget: RuleMatchingCPUBudget) -> Bool {
+            switch self.value {
+            case .exact(let text): headers.hasValue(named: self.name) { $0.elementsEqual(text.utf8) }
+            case .prefix(let text): headers.hasValue(named: self.name) { $0.starts(with: text.utf8) }
+            case .regex: headers.hasValue(named: self.name) { self.regex?.matches($0, within: budget) == true }
+            case .present(let isWanted): headers.hasValue(named: self.name) { _ in true } == isWanted
             }
         }
     }
@@ -38,9 +34,9 @@ package final class CompiledResponseRules: Sendable {
         let parts: [Template.Part]
 
         /// Returns the replaced value, or nil if the regex does not match.
-        func value(for value: [UInt8], _ budget: RuleMatchingCPUBudget) -> [UInt8]? {
-            guard value.withUnsafeBytes({ self.regex.matches($0, within: budget) }) == true,
-                let groups = self.regex.captureRanges(value, within: budget)
+        func value(for value: UnsafeRawBufferPointer, _ budget: RuleMatchingCPUBudget) -> [UInt8]? {
+            guard self.regex.matches(value, within: budget) == true,
+                let groups = self.regex.captureRanges(Array(value), within: budget)
             else { return nil }
             return self.parts.flatMap { part -> [UInt8] in
                 switch part {
@@ -59,21 +55,12 @@ package final class CompiledResponseRules: Sendable {
     private struct CompiledRule: Sendable {
         let statuses: [ClosedRange<Int>]
         let conditions: [HeaderCondition]
-        let headers: Route.HeaderChanges
+        /// In lower case.
+        let removedNames: [String]
+        let addedHeaders: [Route.HeaderLine]
         let replacements: [HeaderValueReplacement]
         let expiry: ResponseSettings.ResponseRule.Expiry?
         let status: Int?
-    }
-
-    private struct Header {
-        let name: [UInt8]
-        var value: [UInt8]
-
-        /// Compares the header name with a lowercase name, ignoring case.
-        func isNamed(_ lowercase: String) -> Bool {
-            self.name.count == lowercase.utf8.count
-                && self.name.elementsEqual(lowercase.utf8) { ($0 >= 0x41 && $0 <= 0x5A ? $0 | 0x20 : $0) == $1 }
-        }
     }
 
     /// The statuses to which nginx's `expires` applies.
@@ -88,7 +75,8 @@ package final class CompiledResponseRules: Sendable {
             CompiledRule(
                 statuses: rule.matchedStatuses,
                 conditions: rule.headerConditions.map { HeaderCondition($0) },
-                headers: rule.headerChanges,
+                removedNames: rule.headerChanges.remove + rule.headerChanges.set.map { $0.name.lowercased() },
+                addedHeaders: rule.headerChanges.set + rule.headerChanges.add,
                 replacements: rule.headerReplacements.compactMap { replacement in
                     // Compiling cannot fail, because the regex was checked when the configuration was loaded.
                     (try? RegularExpression(replacement.regex)).map { regex in
@@ -116,7 +104,7 @@ package final class CompiledResponseRules: Sendable {
     package func rewriteHead(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: RuleMatchingCPUBudget)
         -> [UInt8]?
     {
-        var headers = HeaderLines(head).map { Header(name: Array($0.name), value: Array($0.value)) }
+        var headers = EditableHeaders(head)
         var currentStatus = status
         var isChanged = false
         for rule in self.rules {
@@ -133,32 +121,24 @@ package final class CompiledResponseRules: Sendable {
             // Never change the status of a 204 or 304: it has no body, but the new status would imply one.
             if let new = rule.status, ![204, 304].contains(currentStatus) { currentStatus = new }
         }
-        guard isChanged else { return nil }
-        var output = Array("HTTP/1.1 \(currentStatus) \(ReasonPhrase.forStatus(currentStatus))\r\n".utf8)
-        for header in headers { output += header.name + [0x3A, 0x20] + header.value + [0x0D, 0x0A] }
-        return output + [0x0D, 0x0A]
+        return isChanged ? headers.serialized(status: currentStatus) : nil
     }
 
     private static func editHeaders(
-        _ headers: inout [Header],
+        _ headers: inout EditableHeaders,
         using rule: CompiledRule,
         _ budget: RuleMatchingCPUBudget
     ) {
         for replacement in rule.replacements {
-            for index in headers.indices where headers[index].isNamed(replacement.name) {
-                if let value = replacement.value(for: headers[index].value, budget) { headers[index].value = value }
-            }
+            headers.replaceValues(named: replacement.name) { replacement.value(for: $0, budget) }
         }
-        let dropped = rule.headers.remove + rule.headers.set.map { $0.name.lowercased() }
-        headers.removeAll { header in dropped.contains { header.isNamed($0) } }
-        headers += (rule.headers.set + rule.headers.add).map {
-            Header(name: Array($0.name.utf8), value: Array($0.value.utf8))
-        }
+        for name in rule.removedNames { headers.remove(name) }
+        for line in rule.addedHeaders { headers.add(line.name, line.value) }
     }
 
     private static func applyExpiry(
         _ expiry: ResponseSettings.ResponseRule.Expiry,
-        in headers: inout [Header],
+        in headers: inout EditableHeaders,
         now: Int
     ) {
         let (date, control) =
@@ -167,8 +147,9 @@ package final class CompiledResponseRules: Sendable {
             case .past: (1, "no-cache")
             case .never: (2_145_916_555, "max-age=315360000")
             }
-        headers.removeAll { $0.isNamed("expires") || $0.isNamed("cache-control") }
-        headers.append(Header(name: Array("Expires".utf8), value: Array(WallClock.httpDate(unixSeconds: date).utf8)))
-        headers.append(Header(name: Array("Cache-Control".utf8), value: Array(control.utf8)))
+        headers.remove("expires")
+        headers.remove("cache-control")
+        headers.add("Expires", WallClock.httpDate(unixSeconds: date))
+        headers.add("Cache-Control", control)
     }
 }
