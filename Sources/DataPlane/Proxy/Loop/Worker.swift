@@ -26,6 +26,7 @@ final class Worker: @unchecked Sendable {
     /// It is reset and reused for each request.
     let routeMatchBudget = RuleMatchingCPUBudget()
     var random: FastRandomGenerator
+    var requestIDs: RequestIDGenerator = RequestIDGenerator()
     var buffers = BufferPool()
     /// Buffers for response heads and small bodies.
     var responseBuffers = BufferRing()

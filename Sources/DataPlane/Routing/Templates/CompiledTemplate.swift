@@ -6,6 +6,7 @@ package struct CompiledTemplate: Sendable {
     private enum Part: Sendable {
         case text([UInt8])
         case value(Template.Variable, fallback: [UInt8])
+        case header(RequestHeaderLookup, fallback: [UInt8])
     }
 
     private let parts: [Part]
@@ -25,6 +26,8 @@ package struct CompiledTemplate: Sendable {
             // Access log variables have no value outside the access log, so use their defaults.
             case .logged(_, let fallback), .responseHeader(_, let fallback): .text(Array(fallback.utf8))
             case .text(let text): .text(Array(text.utf8))
+            case .value(.header(let name), let fallback):
+                .header(RequestHeaderLookup(name), fallback: Array(fallback.utf8))
             case .value(let value, let fallback): .value(value, fallback: Array(fallback.utf8))
             }
         }
@@ -43,6 +46,14 @@ package struct CompiledTemplate: Sendable {
     /// Appends the expanded template, escaped for a different context.
     func write(using resolver: TemplateVariableResolver, for context: TemplateEscapingContext, to output: inout [UInt8])
     {
+        func write(
+            _ bytes: UnsafeRawBufferPointer?,
+            _ kind: TemplateEscapingContext.ValueEncoding,
+            or fallback: [UInt8]
+        ) {
+            guard let bytes else { return context.writeLiteral(fallback, to: &output) }
+            context.write(bytes, kind, to: &output)
+        }
         for part in self.parts {
             switch part {
             case .text(let text): context.writeLiteral(text, to: &output)
@@ -53,13 +64,9 @@ package struct CompiledTemplate: Sendable {
                     context.writeLiteral(fallback, to: &output)
                 }
             case .value(let value, let fallback):
-                resolver.withValue(of: value, for: context) { bytes, kind in
-                    if let bytes {
-                        context.write(bytes, kind, to: &output)
-                    } else {
-                        context.writeLiteral(fallback, to: &output)
-                    }
-                }
+                resolver.withValue(of: value, for: context) { write($0, $1, or: fallback) }
+            case .header(let header, let fallback):
+                header.withFirstValue(in: resolver.request) { write($0, .text, or: fallback) }
             }
         }
     }
@@ -76,6 +83,10 @@ package struct CompiledTemplate: Sendable {
         for part in self.parts {
             switch part {
             case .text(let configured): text.appendVerbatim(configured)
+            case .header(let header, let fallback):
+                header.withFirstValue(in: resolver.request) { bytes in
+                    if let bytes { text.appendPlainText(bytes) } else { text.appendVerbatim(fallback) }
+                }
             case .value(let value, let fallback):
                 resolver.withValue(of: value) { bytes, kind in
                     guard let bytes else { return text.appendVerbatim(fallback) }

@@ -21,6 +21,9 @@ package final class RouteInterpolationTemplates: Sendable {
     /// The configured route, which supplies the settings without variables.
     private let route: Route
     private let requestHeaders: HeaderTemplates?
+    /// The request header edits, if they have no variables.
+    private let fixedRequestEdits: HeaderEdits?
+    private let strippedPrefix: String
     private let responseHeaders: HeaderTemplates?
     private let hostTemplate: CompiledTemplate?
     private let pathTemplate: CompiledTemplate?
@@ -71,8 +74,10 @@ package final class RouteInterpolationTemplates: Sendable {
             self.pathRegex = nil
         }
         self.needsRequestID = all.contains(where: \.needsRequestID) || self.fileLookupTemplates?.needsRequestID == true
-        if case .start = path { return }
-        if all.isEmpty, self.queryRewrite == nil, self.fileLookupTemplates == nil { return nil }
+        let needsPathCheck: Bool = if case .start = path { true } else { false }
+        if !needsPathCheck, all.isEmpty, self.queryRewrite == nil, self.fileLookupTemplates == nil { return nil }
+        self.fixedRequestEdits = self.requestHeaders == nil ? HeaderEdits(route.requestHeaders) : nil
+        self.strippedPrefix = route.strippedPrefix
     }
 
     /// Expands the templates for a request.
@@ -174,10 +179,10 @@ package final class RouteInterpolationTemplates: Sendable {
         guard self.requestHeaders != nil || self.hostTemplate != nil || self.pathTemplate != nil || expandedQuery != nil
         else { return nil }
         return UpstreamRequestChanges(
-            headers: self.requestHeaders?.expandedEdits(using: resolver) ?? HeaderEdits(self.route.requestHeaders),
+            headers: self.requestHeaders?.expandedEdits(using: resolver) ?? self.fixedRequestEdits,
             host: expandedHost,
             path: expandedPath.map { PathRewrite($0, match: self.route.match) },
-            strippedPrefix: self.route.strippedPrefix,
+            strippedPrefix: self.strippedPrefix,
             query: expandedQuery
         )
     }
@@ -233,13 +238,15 @@ struct HeaderTemplates: Sendable {
 
     func expandedEdits(using resolver: TemplateVariableResolver) -> HeaderEdits {
         var expansion: [UInt8] = []
+        // The static edits hold the templates' text, which is about as long as their values.
+        expansion.reserveCapacity(self.staticEdits.addedByteCount + 64)
         for line in self.lines {
             switch line {
             case .fixed(let bytes): expansion += bytes
             case .template(let name, let template):
                 expansion += name
                 template.write(using: resolver, to: &expansion)
-                expansion += [0x0D, 0x0A]
+                expansion.append(literal: "\r\n")
             }
         }
         return HeaderEdits(self.staticEdits, lines: expansion)

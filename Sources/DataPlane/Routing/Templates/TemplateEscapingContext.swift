@@ -65,13 +65,18 @@ package enum TemplateEscapingContext: Sendable, Equatable {
     func writeLiteral(_ text: [UInt8], to output: inout [UInt8]) {
         let slash = UInt8(ascii: "/")
         let isSecond = (self == .uri || self == .path) && output.last == slash && text.first == slash
-        output += isSecond ? text.dropFirst() : text[...]
+        if isSecond { output += text.dropFirst() } else { output += text }
     }
 
     /// Appends a value, escaped for this context.
     func write(_ value: some Sequence<UInt8>, _ encoding: ValueEncoding, to output: inout [UInt8]) {
         switch self {
-        case .header: for byte in value { output.append(byte < 0x20 || byte == 0x7F ? 0x20 : byte) }
+        case .header:
+            let start: Int = output.count
+            output.append(contentsOf: value)
+            for index in start..<output.count where output[index] < 0x20 || output[index] == 0x7F {
+                output[index] = 0x20
+            }
         case .cookie:
             for byte in value {
                 if byte == UInt8(ascii: ";"), encoding != .reference {

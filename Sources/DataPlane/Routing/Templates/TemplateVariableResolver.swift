@@ -49,12 +49,12 @@ package struct TemplateVariableResolver {
     ) {
         let (parser, bytes, client) = (self.request.parser, self.request.headBytes, self.request.client)
         func text(_ text: String, _ kind: TemplateEscapingContext.ValueEncoding = .word) {
-            Array(text.utf8).withUnsafeBytes { body($0.isEmpty ? nil : $0, kind) }
+            text.withBytes { body($0.isEmpty ? nil : $0, kind) }
         }
         switch variable {
         case .clientAddress: text(client.address?.text ?? "")
         case .clientPort: text(client.port == 0 ? "" : "\(client.port)")
-        case .scheme: text("\(client.scheme)")
+        case .scheme: body(UnsafeRawBufferPointer(client.scheme), .word)
         case .host: body(parser.request.host.isEmpty ? nil : parser.request.host.slice(of: bytes), .word)
         case .port: text(self.request.requestedPort)
         case .path where self.normalizesPath: RequestPath.withNormalized(self.request.path) { body($0, .path) }
@@ -70,7 +70,7 @@ package struct TemplateVariableResolver {
         case .unixTime: text(self.request.environment.map { Self.unixTime(milliseconds: $0.arrivalTime) } ?? "")
         case .header(let name): RequestHeaderLookup(name).withFirstValue(in: self.request) { body($0, .text) }
         case .cookie(let name):
-            Array(name.utf8).withUnsafeBytes { name in
+            name.withBytes { name in
                 body(RequestValueLookup.cookie(name, parser: parser, bytes: bytes), .text)
             }
         // A request without a query string yields an empty slice here, so no parameter is found.

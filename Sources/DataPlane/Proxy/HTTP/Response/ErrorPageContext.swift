@@ -25,7 +25,7 @@ struct ErrorPageContext {
         if let pages = rules?.errorPages, !pages.variables.isEmpty {
             var requestID = exchange.extras?.renderedTemplates?.requestID ?? ""
             if requestID.isEmpty, pages.variables.contains(.requestID) {
-                requestID = RequestID.make(for: exchange.requestView(rawHead))
+                requestID = RequestID.make(for: exchange.requestView(rawHead), on: exchange.worker)
                 // Store the request ID so that the error page and the access log agree.
                 let extras = exchange.ensureExtras()
                 extras.renderedTemplates = extras.renderedTemplates ?? RouteInterpolationTemplates.Expansion()

@@ -13,7 +13,7 @@ struct MatchedRoute {
         guard let templates = self.actions.templates else { return }
         let request = exchange.requestView(rawHead)
         let known = exchange.extras?.renderedTemplates?.requestID
-        let requestID = templates.needsRequestID ? known ?? RequestID.make(for: request) : ""
+        let requestID = templates.needsRequestID ? known ?? RequestID.make(for: request, on: exchange.worker) : ""
         var rendered = templates.expand(request, requestID: requestID, budget: exchange.worker.routeMatchBudget)
         rendered.requestID = rendered.requestID ?? known
         exchange.ensureExtras().renderedTemplates = rendered
