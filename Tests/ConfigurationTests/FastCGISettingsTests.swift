@@ -27,6 +27,13 @@ import Testing
         return all
     }
 
+    @Test(arguments: [("", "/a.php", true), ("fallback: /b.php", "/b.php", false)])
+    func aFallbackMayGetThePath(own: String, script: String, getsPath: Bool) throws {
+        let text = yaml(routes: "{pool: php, fastcgi: {\(own)}}", fastCGI: #", fallback: "/a.php${path}""#)
+        let rule = try load(text).listeners[0].routes[0].fastCGIByPool["php"]?.rule
+        #expect(rule == ScriptRule(fallback: script, fallbackGetsPath: getsPath))
+    }
+
     @Test func routesOverrideTheirPool() throws {
         let routes = "{pool: php, fastcgi: {fallback: off, scripts: [], params: {B: c}}}"
         let configuration = try load(yaml(routes: routes, fastCGI: ", scripts: /a.php, params: {A: a, B: b}"))
@@ -71,6 +78,7 @@ import Testing
             (yaml(pool: ", tls: {}"), "not supported with 'fastcgi'"),
             (yaml(fastCGI: ", scripts: /a/*"), "end with a file name"),
             (yaml(fastCGI: ", fallback: /*.php"), "off or a path"),
+            (yaml(fastCGI: #", fallback: "/${host}.php${path}""#), "must be constant"),
             (yaml(fastCGI: ", prefix: app"), "a path such as /app"),
             (yaml(fastCGI: ", prefix: /a/../b"), "a path such as /app"),
             (yaml(fastCGI: ", prefix: '/${host}'"), "must be constant"),

@@ -49,6 +49,15 @@ import Testing
         #expect(text(rule(["/dav.php"], pathInfo: true).script(for: path)) == script)
     }
 
+    @Test(arguments: [
+        ("/", "/index.php /"), ("//a%20b//c", "/index.php /a b/c"), ("/a.php", "/a.php"), ("/index.php/a", "none"),
+    ])
+    func fallbackWithPath(path: String, script: String) {
+        var rule = rule(["/a.php"])
+        rule.fallbackGetsPath = true
+        #expect(text(rule.script(for: path)) == script)
+    }
+
     @Test("whatever the path, only a listed script runs, and it is the one that routes see")
     func fuzzPaths() async throws {
         let pieces = [

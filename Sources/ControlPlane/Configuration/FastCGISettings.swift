@@ -9,6 +9,7 @@ package struct FastCGISettings: Sendable, Equatable {
     var allowsPathInfo: Bool?
     /// The inner nil means `off`.
     var fallback: String??
+    var fallbackGetsPath: Bool?
     var params: [FastCGIApplication.Variable] = []
 
     /// Returns the application with these keys changed; `params` are merged by name.
@@ -20,7 +21,8 @@ package struct FastCGISettings: Sendable, Equatable {
             rule: ScriptRule(
                 scripts: self.scripts ?? base.rule.scripts,
                 allowsPathInfo: self.allowsPathInfo ?? base.rule.allowsPathInfo,
-                fallback: self.fallback ?? base.rule.fallback
+                fallback: self.fallback ?? base.rule.fallback,
+                fallbackGetsPath: self.fallbackGetsPath ?? base.rule.fallbackGetsPath
             ),
             params: base.params.filter { old in !self.params.contains { $0.name == old.name } } + self.params
         )

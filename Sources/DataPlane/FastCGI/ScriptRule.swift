@@ -20,9 +20,17 @@ package struct ScriptRule: Sendable, Hashable {
     package var allowsPathInfo: Bool
     /// The script for all other paths, if any.
     package var fallback: String?
+    /// Whether the fallback gets the whole path as `PATH_INFO`.
+    package var fallbackGetsPath: Bool
 
-    package init(scripts: [ScriptPattern] = [], allowsPathInfo: Bool = false, fallback: String? = "/index.php") {
-        (self.scripts, self.allowsPathInfo, self.fallback) = (scripts, allowsPathInfo, fallback)
+    package init(
+        scripts: [ScriptPattern] = [],
+        allowsPathInfo: Bool = false,
+        fallback: String? = "/index.php",
+        fallbackGetsPath: Bool = false
+    ) {
+        (self.scripts, self.allowsPathInfo) = (scripts, allowsPathInfo)
+        (self.fallback, self.fallbackGetsPath) = (fallback, fallbackGetsPath)
     }
 
     /// Returns the script for a path as the request spells it; nil if none may run.
@@ -48,7 +56,8 @@ package struct ScriptRule: Sendable, Hashable {
         }
         guard let fallback = self.fallback.map({ Array($0.utf8) }) else { return nil }
         // Frameworks read `/index.php/admin` as `/admin`, which a route may protect.
-        return path.starts(with: fallback) && !self.lists(fallback[...]) ? nil : Script(name: fallback)
+        if path.starts(with: fallback), !self.lists(fallback[...]) { return nil }
+        return Script(name: fallback, pathInfo: self.fallbackGetsPath ? Self.pathInfo(of: rawPath, after: 0) : [])
     }
 
     /// Returns the script for a configured path.

@@ -34,19 +34,26 @@ extension FastCGISettings {
             list.value == .list([]) ? [] : list.list(of: "scripts", limit: maxScripts).compactMap(readPattern)
         }
         settings.allowsPathInfo = section.boolean("path_info")
-        if let fallback = section.field("fallback") {
-            let path: String? =
-                fallback.isOff
-                ? nil
-                : fallback.text(expecting: "off or a path such as /index.php") {
-                    ScriptPattern($0)?.isLiteral == true && $0.utf8.count <= maxTextSize
-                }
-            settings.fallback = .some(path)
-        }
+        if let fallback = section.field("fallback") { settings.readFallback(fallback) }
         settings.params =
             section.field("params")?.namedEntries("variables and values", limit: maxParams).compactMap(readParam) ?? []
-        for key in ["root", "prefix", "fallback"] { section.field(key)?.rejectRequestVariables() }
+        for key in ["root", "prefix"] { section.field(key)?.rejectRequestVariables() }
         return settings
+    }
+
+    /// Parses `off`, a script, or a script followed by `${path}`.
+    private mutating func readFallback(_ field: ConfigurationValue) {
+        let variable: String = Route.Files.pathVariable
+        let getsPath: Bool = field.value.scalar?.hasSuffix(variable) == true
+        func script(in text: String) -> String { String(text.dropLast(getsPath ? variable.count : 0)) }
+        let text: String? =
+            field.isOff
+            ? nil
+            : field.text(expecting: "off or a path such as /index.php or /index.php${path}") {
+                ScriptPattern(script(in: $0))?.isLiteral == true && $0.utf8.count <= Self.maxTextSize
+            }
+        (self.fallback, self.fallbackGetsPath) = (.some(text.map(script)), getsPath)
+        field.rejectRequestVariables(in: text.map(script))
     }
 
     /// Parses a prefix, and removes its trailing slash.
@@ -92,8 +99,9 @@ extension FastCGISettings {
 }
 
 extension ConfigurationValue {
-    fileprivate func rejectRequestVariables() {
-        guard let text = self.value.scalar else { return }
+    /// `part` is the text to search instead of the whole value.
+    fileprivate func rejectRequestVariables(in part: String? = nil) {
+        guard let text = part ?? self.value.scalar else { return }
         for case .value in Template(text).parts {
             return reportError("must be constant; use a route for each value, or pass it with 'request_headers'")
         }
