@@ -30,7 +30,7 @@ import Testing
             ("if ($http_a = '') { return 403; }", "not an empty one"),
             ("if ($http_host != a.example) { return 403; }", "with any port"),
             ("auth_request /a;", "the auth service gets"),
-            ("proxy_pass http://10.0.0.1;", "X-Accel-Redirect is not followed"),
+            ("proxy_pass http://10.0.0.1;", "X-Accel-Redirect is followed only"),
             ("return 200 a;", "'return' directive sends the same Content-Type"),
         ]
     )

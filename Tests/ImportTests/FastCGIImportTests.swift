@@ -18,21 +18,9 @@ import Testing
         )
     }
 
-    private func matches(_ condition: Route.Path?, _ path: String) -> Bool {
-        switch condition {
-        case nil, .prefix("/"): true
-        case .exact(let exact): path == exact
-        case .prefix(let prefix): (path + "/").hasPrefix(prefix + "/")
-        case .startsWith(let start): path.hasPrefix(start)
-        case .regex(let regex):
-            StringMatchPattern.Matcher(StringMatchPattern(kind: .whole, text: regex)).matches(path) == true
-        }
-    }
-
     /// The script that a path runs, or the status that it gets instead.
     private func result(_ path: String, _ imported: Imported) throws -> String {
-        let listener = try #require(imported.configuration.listeners.last)
-        let route = try #require(listener.routes.first { self.matches($0.match.path, path) })
+        let route = try imported.route(for: path)
         if case .respond(let response) = route.target { return "\(response.status)" }
         if route.authenticates { return "protected" }
         guard let application = route.fastCGIByPool.values.first else { return "other" }

@@ -48,6 +48,20 @@ struct Imported {
         }
     }
 
+    /// The first route of the last listener whose condition on the path holds.
+    func route(for path: String) throws -> Route {
+        let route = configuration.listeners.last?.routes.first { route in
+            switch route.match.path {
+            case nil, .prefix("/"): true
+            case .exact(let exact): path == exact
+            case .prefix(let prefix): (path + "/").hasPrefix(prefix + "/")
+            case .startsWith(let start): path.hasPrefix(start)
+            case .regex(let regex): StringMatchPattern(kind: .whole, text: regex).matches(path) == true
+            }
+        }
+        return try #require(route)
+    }
+
     /// Imports a file, with others that it may include; fails when Apus rejects the resulting configuration.
     init(_ text: String, _ name: String, others: [String: String] = [:], from product: ImportSourceFormat? = nil) throws
     {

@@ -19,11 +19,16 @@ struct ForwardingHeaderFinder {
 
     /// Also searches the maps that the templates use, directly or through other maps.
     func finds(in templates: [String]) -> Bool {
+        reaches(from: templates) { $0.contains(#/(?i)\$\{header:(x-forwarded-|x-real-ip|forwarded[|}])/#) }
+    }
+
+    /// Whether a template, or one in the maps that it uses, satisfies the predicate.
+    func reaches(from templates: [String], where isWanted: (String) -> Bool) -> Bool {
         var pending: [String] = templates
         var unvisited: [String: Settings] = mapsByName
         while let text = pending.popLast() {
             guard text.contains("${") else { continue }
-            if text.contains(#/(?i)\$\{header:(x-forwarded-|x-real-ip|forwarded[|}])/#) { return true }
+            if isWanted(text) { return true }
             for name in ImportedConfig.referencedMapNames(in: [text]) {
                 if let map = unvisited.removeValue(forKey: name) { pending += Setting.mapping(map).allStrings }
             }

@@ -19,8 +19,6 @@ struct ImportedConfig {
     var passesForwardedHeaders = false
     /// The lowercase names of forwarding headers whose incoming values are used by rules that need no setting in Apus.
     var implicitlyUsedHeaders: Set<String> = []
-    /// Whether backend responses could trigger internal redirects in the proxy being imported.
-    var hasInternalRedirects = false
     /// The DNS servers as written, with an optional port, until they become `resolver.servers`.
     var nameServers: [(address: String, origin: ImportedRoute.SourceDirective)] = []
     /// The positions of groups of directives, such as an nginx `server`, that affect only the routes from the same group.

@@ -154,7 +154,7 @@ extension ConfigurationKey.ValueType {
         switch self {
         case .integer(let range): Int(text).flatMap(range.exceededBound).map { .text("\($0)") }
         case .size(let range):
-            UnitConverter.parseSize(text.filter { !"iB".contains($0) }).flatMap(range.exceededBound)
+            UnitConverter.parseFormattedSize(text).flatMap(range.exceededBound)
                 .map { .text(UnitConverter.formatted(bytes: $0)) }
         case .duration(let range):
             UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1)

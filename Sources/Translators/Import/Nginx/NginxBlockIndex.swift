@@ -32,6 +32,17 @@ final class NginxBlockIndex {
         grouping: directivesByName.values.joined().flatMap { [$0] + $0.descendants },
         by: \.name
     )
+    /// The `internal` locations that only X-Accel-Redirect can reach, since no directive leads to them.
+    private(set) lazy var downloadLocations: [NginxLocation] = {
+        guard descendantsByName["internal"] != nil else { return [] }
+        let targets: [String] = ["error_page", "auth_request", "mirror", "auth_jwt_key_request", "try_files"]
+            .flatMap { descendantsByName[$0] ?? [] }.compactMap(\.arguments.last)
+        // A front controller is internal so that only `try_files` reaches it.
+        return allLocations.filter { location in
+            location.isInternal && location.fastCGIPass == nil
+                && !targets.contains { $0.hasPrefix(location.pathPattern) }
+        }
+    }()
     private var indexFilesMatchedByRegex: [String: [String]] = [:]
     private var selectedLocationsByPath: [String: [NginxLocation]] = [:]
     private var requestsByFallback: [[String]: [NginxDirective?: [String]]] = [:]

@@ -2,15 +2,18 @@
 
 extension [NginxDirective] {
     /// The directives and arguments to report in this block and its nested blocks.
-    var unread: [UnreadInput] {
-        let used: Set<String> = Set((self + flatMap(\.descendants)).filter(\.receipt.isConsumed).map(\.name))
+    ///
+    /// `owner` is the directive that has the block.
+    func unread(in owner: NginxDirective? = nil) -> [UnreadInput] {
+        let all: [NginxDirective] = self + flatMap(\.descendants) + [owner].compactMap(\.self)
+        let used: Set<String> = Set(all.filter(\.receipt.isConsumed).map(\.name))
         return flatMap { directive -> [UnreadInput] in
             var arguments: UnreadInput = UnreadInput(source: directive.origin, arguments: directive.unreadArguments)
             if directive.name == "access_log", directive.arguments.contains(where: { $0.hasPrefix("if=") }) {
                 arguments.remedy = "select the lines with match in log.access.outputs"
             }
             if ["server", "location", "if", "limit_except", "upstream"].contains(directive.name) {
-                return [arguments] + (directive.block?.unread ?? [])
+                return [arguments] + (directive.block?.unread(in: directive) ?? [])
             }
             let isUnread: Bool = !directive.receipt.isConsumed && directive.needsConsumer(inBlockThatUses: used)
             return [arguments] + (isUnread ? [UnreadInput(source: directive.origin)] : [])

@@ -31,10 +31,7 @@ struct NginxDocumentRoot {
         self.directive = directive
         let text = directive.firstArgument
         let isAlias = directive.name == "alias"
-        // A nested location inherits the enclosing location's directory and aliased prefix.
-        let owner: NginxLocation? =
-            isAlias
-            ? scope.enclosingLocations.last { $0.block?.contains(directive) == true }.map(NginxLocation.init) : nil
+        let owner: NginxLocation? = scope.aliasLocation
         guard text.hasPrefix("/") else { return nil }
         var directory = text
         if let owner, owner.isPrefix, !owner.pathPattern.hasSuffix("/"),

@@ -4,115 +4,138 @@ import ApusConfiguration
 struct NginxFastCGILocation {
     typealias Unsupported = ImportedFastCGI.Unsupported
 
-    /// The variables that Apus sets itself, with the values that mean the same in nginx.
-    private static let standardValues: [String: [String]] = [
-        "QUERY_STRING": ["$query_string", "$args"], "REQUEST_METHOD": ["$request_method"],
-        "CONTENT_TYPE": ["$content_type"], "CONTENT_LENGTH": ["$content_length"],
-        "SCRIPT_NAME": ["$fastcgi_script_name"], "REQUEST_URI": ["$request_uri"],
-        "DOCUMENT_URI": ["$document_uri", "$uri"],
-        "DOCUMENT_ROOT": ["$document_root", "$realpath_root"], "SERVER_PROTOCOL": ["$server_protocol"],
-        "REQUEST_SCHEME": ["$scheme"], "HTTPS": ["$https"], "GATEWAY_INTERFACE": ["CGI/1.1"],
-        "SERVER_SOFTWARE": ["nginx/$nginx_version"], "REMOTE_ADDR": ["$remote_addr"], "REMOTE_PORT": ["$remote_port"],
-        "REMOTE_USER": ["$remote_user"], "SERVER_ADDR": ["$server_addr"], "SERVER_PORT": ["$server_port"],
-        "SERVER_NAME": ["$server_name", "$host"], "REDIRECT_STATUS": ["200"], "PATH_INFO": ["$fastcgi_path_info"],
-        "PATH_TRANSLATED": ["$document_root$fastcgi_path_info"], "HTTP_PROXY": [""],
-        "HTTP_HOST": ["$host", "$http_host"],
-        "HTTP_AUTHORIZATION": ["$http_authorization"],
-    ]
+    /// The scripts that an internal redirect leads to.
+    struct Redirect {
+        /// The scripts' request paths.
+        var scripts: [String]
+        /// Whether the original path follows the script's.
+        var appendsPath: Bool = false
+    }
+
+    /// What SCRIPT_FILENAME says.
+    private struct ScriptFiles {
+        var mapping: NginxDirectoryMapping
+        /// The script's path below the directory, if it is the same for all requests.
+        var fixedScript: String?
+        var resolvesLinks: Bool = false
+    }
 
     private let scope: NginxScope
     private let pass: NginxDirective
     private let diagnostics: ImportDiagnosticCollector
-    /// The value of `$document_root`, unless it comes from `alias` or depends on the request.
-    private let documentRoot: String?
+    private let variables: NginxFastCGIVariables
 
     init(_ pass: NginxDirective, in scope: NginxScope, diagnostics: ImportDiagnosticCollector) {
         (self.scope, self.pass, self.diagnostics) = (scope, pass, diagnostics)
-        self.documentRoot = scope.rootDirective.flatMap {
-            $0.name == "root" ? scope.uniqueExpansion($0.firstArgument) : nil
-        }.flatMap { $0.hasPrefix("/") && !$0.contains("$") ? RouteMatchBuilder.withoutTrailingSlash($0) : nil }
+        self.variables = NginxFastCGIVariables(in: scope, diagnostics: diagnostics)
     }
 
-    /// Returns the settings; `scripts` are the paths that an internal redirect leads to, or nil for direct requests.
-    func settings(scripts: [String]? = nil) throws(Unsupported) -> Settings {
+    /// Returns the settings for an internal redirect, or for the location's own requests.
+    func settings(for redirect: Redirect?) throws(Unsupported) -> Settings {
         for name in ["fastcgi_pass_request_headers", "fastcgi_pass_request_body"] {
             guard let directive = scope.lastDirective(name), directive.firstArgument == "off" else { continue }
             throw Unsupported(source: directive.origin, advice: "Apus passes the whole request to the script")
         }
-        let (root, fixedScript): (String, String?) = try readScriptFileName()
+        let files: ScriptFiles = try readScriptFileName()
+        let (root, prefix): (String, String) = (files.mapping.directory, files.mapping.prefix)
         let checksWholePath: Bool = try readExistenceTests(root: root)
         let split: NginxDirective? = scope.lastDirective("fastcgi_split_path_info")
         if let split, !ImportedFastCGI.isUsualPathInfoRegex(split.firstArgument) {
             throw Unsupported(source: split.origin, advice: ImportedFastCGI.pathInfoAdvice)
         }
-        var settings: Settings = Settings()
-        settings["root"] = .text(root)
-        if let names = fixedScript.map({ [$0] }) ?? scripts {
-            settings["scripts"] = .list(names.map { .text($0) })
-        } else {
-            settings["scripts"] = [.text(try scriptPattern())]
-            if matchesPathInfo, !checksWholePath {
-                let advice: String = "a path after the script gets 404: set fastcgi.path_info to allow it"
-                if split == nil {
-                    diagnostics.add(.changed, pass.origin, advice)
-                } else {
-                    settings["path_info"] = "true"
-                }
-            }
+        if redirect?.appendsPath == true, checksWholePath || split == nil && files.fixedScript == nil {
+            throw Unsupported(
+                source: pass.origin,
+                advice: "a path after the script needs fastcgi_split_path_info and no test of $uri"
+            )
         }
-        settings["fallback"] = .text(fixedScript ?? "off")
         // With a fixed script, a test for the requested file is a restriction that Apus cannot apply.
-        if fixedScript != nil, scripts == nil, let test = existenceTests.first {
+        if files.fixedScript != nil, redirect == nil, let test = existenceTests.first {
             throw Unsupported(
                 source: test.origin,
                 advice: "Apus cannot require that a file exists before it runs a script"
             )
         }
-        let params: Settings = try readParams()
+        var scripts: [String] = files.fixedScript.map { [$0] } ?? []
+        if scripts.isEmpty {
+            if let redirect { scripts = redirect.scripts } else { scripts = [try scriptPattern()] }
+            scripts = scripts.map { $0.hasPrefix(prefix + "/") ? String($0.dropFirst(prefix.count)) : $0 }
+        }
+        var settings: Settings = Settings()
+        settings["root"] = .text(root)
+        if files.resolvesLinks { settings["resolve_root"] = "true" }
+        if !prefix.isEmpty { settings["prefix"] = .text(prefix) }
+        settings["scripts"] = .list(scripts.map { .text($0) })
+        let passesPathInfo: Bool = split != nil && variables.passesPathInfo
+        if redirect == nil, matchesPathInfo, !checksWholePath {
+            if files.fixedScript == nil ? split != nil : passesPathInfo {
+                settings["path_info"] = "true"
+                variables.reportPathInfo(at: pass, isFixed: files.fixedScript != nil)
+            } else if files.fixedScript == nil {
+                diagnostics.add(
+                    .changed,
+                    pass.origin,
+                    "a path after the script gets 404: set fastcgi.path_info to allow it"
+                )
+            }
+        }
+        let fallback: String? = files.fixedScript ?? (redirect != nil && scripts.count == 1 ? scripts[0] : nil)
+        let appendsPath: Bool = redirect?.appendsPath == true && passesPathInfo
+        settings["fallback"] = .text(fallback.map { $0 + (appendsPath ? "${path}" : "") } ?? "off")
+        if appendsPath { variables.reportPathInfo(at: pass, isFixed: false) }
+        if let script = files.fixedScript, redirect?.scripts ?? [onlyScript ?? ""] != [prefix + script] {
+            variables.reportScriptName(prefix + script, at: pass)
+        }
+        let params: Settings = try variables.params(root: root, resolvesLinks: files.resolvesLinks)
         if !params.isEmpty { settings["params"] = .mapping(params) }
         return settings
     }
 
-    /// Returns the directory of the scripts, and the script's name if it is the same for all requests.
-    private func readScriptFileName() throws(Unsupported) -> (root: String, fixedScript: String?) {
-        // php-fpm uses the last of several values.
-        let directive: NginxDirective? = scope.allDirectives("fastcgi_param").last {
-            $0.firstArgument == "SCRIPT_FILENAME"
-        }
-        let unsupported: Unsupported = Unsupported(
-            source: (directive ?? pass).origin,
-            advice:
-                "SCRIPT_FILENAME must be a fixed directory and $fastcgi_script_name or a fixed name: set 'fastcgi' manually"
-        )
-        guard let directive, var text = value(of: directive) else { throw unsupported }
-        if text.contains("$realpath_root") {
-            diagnostics.add(
-                .mayBreak,
-                directive.origin,
-                "Apus does not resolve symbolic links: reload php-fpm after switching the root to a new release"
+    private func readScriptFileName() throws(Unsupported) -> ScriptFiles {
+        let directive: NginxDirective? = variables.directive(for: "SCRIPT_FILENAME")
+        guard let text = directive.flatMap(variables.value), var files = scriptFiles(named: text) else {
+            throw Unsupported(
+                source: (directive ?? pass).origin,
+                advice:
+                    "SCRIPT_FILENAME must be a fixed directory and $fastcgi_script_name or a fixed name: set 'fastcgi' manually"
             )
         }
-        text = withDocumentRoot(text.replacing("$request_filename", with: "$document_root$fastcgi_script_name"))
+        files.resolvesLinks = text.contains("$realpath_root")
+        return files
+    }
+
+    private func scriptFiles(named name: String) -> ScriptFiles? {
+        if name == "$request_filename" { return scope.directoryMapping.map { ScriptFiles(mapping: $0) } }
+        let text: String = variables.withDocumentRoot(name)
+        if let mapping = location?.directoryMapping(of: text) { return ScriptFiles(mapping: mapping) }
         let variable: String = "$fastcgi_script_name"
         let path: String = text.hasSuffix(variable) ? String(text.dropLast(variable.count)) : text
-        guard path.hasPrefix("/"), !path.contains("$"), !path.contains("*") else { throw unsupported }
-        if path != text { return (RouteMatchBuilder.withoutTrailingSlash(path), nil) }
-        let directory: String = String(NginxImporter.baseDirectory(of: path).dropLast())
-        let root: String = documentRoot.flatMap { path.hasPrefix($0 + "/") ? $0 : nil } ?? directory
-        return (root, String(path.dropFirst(root.count)))
+        guard path.hasPrefix("/"), !path.contains("$"), !path.contains("*") else { return nil }
+        if path != text {
+            return ScriptFiles(mapping: .init(prefix: "", directory: RouteMatchBuilder.withoutTrailingSlash(path)))
+        }
+        let mapping: NginxDirectoryMapping =
+            scope.directoryMapping.flatMap { path.hasPrefix($0.directory + "/") ? $0 : nil }
+            ?? .init(prefix: "", directory: String(NginxImporter.baseDirectory(of: path).dropLast()))
+        return ScriptFiles(mapping: mapping, fixedScript: String(path.dropFirst(mapping.directory.count)))
+    }
+
+    private var location: NginxLocation? { scope.enclosingLocations.last.map(NginxLocation.init) }
+
+    /// The path of the only script that the location matches, if it names one.
+    private var onlyScript: String? {
+        guard let location else { return nil }
+        let pattern: String = location.pathPattern
+        if location.kind == .exact { return pattern.contains("*") || pattern.hasSuffix("/") ? nil : pattern }
+        let name: Substring = pattern.dropFirst().prefix(while: \.isLiteralInPathRegex)
+        let endings: [Substring] = ["$", "(/|$)", "($|/)", "(?:/|$)", "(?:$|/)"].map { #"\.php"# + $0 }
+        return pattern.hasPrefix("^/") && !name.hasSuffix("/") && endings.contains(pattern[name.endIndex...])
+            ? name + ".php" : nil
     }
 
     /// The pattern for the scripts that the location's own requests may run.
     private func scriptPattern() throws(Unsupported) -> String {
-        let location: NginxLocation? = scope.enclosingLocations.last.map(NginxLocation.init)
-        if let location, location.kind == .exact, !location.pathPattern.contains(#/\*|/$/#) {
-            return location.pathPattern
-        }
-        if let match = location?.pathPattern.wholeMatch(
-            of: #/\^((?:/[\w-]+)+)\\\.php(?:\$|\((?:\?:)?(?:/\|\$|\$\|/)\))/#
-        ) {
-            return "\(match.output.1).php"
-        }
+        if let onlyScript { return onlyScript }
         // Apus runs index.php for a directory, which only these locations do too or never get.
         let index: String? = scope.lastDirective("fastcgi_index")?.firstArgument
         guard location?.kind == .regex ? namesPHPFiles(location) : index == "index.php" || namesPHPFiles(location)
@@ -132,9 +155,7 @@ struct NginxFastCGILocation {
 
     /// Whether requests with a path after the script reach the location.
     private var matchesPathInfo: Bool {
-        scope.enclosingLocations.last.map(NginxLocation.init).map {
-            $0.kind != .exact && !$0.pathPattern.contains(#/php\)?\$$/#)
-        } ?? true
+        location.map { $0.kind != .exact && !["php$", "php)$"].contains(where: $0.pathPattern.hasSuffix) } ?? true
     }
 
     private var existenceTests: [NginxDirective] {
@@ -145,7 +166,9 @@ struct NginxFastCGILocation {
     private func readExistenceTests(root: String) throws(Unsupported) -> Bool {
         for test in existenceTests {
             let paths: [String] = test.name == "if" ? [] : test.arguments.dropLast()
-            guard root == documentRoot, paths.allSatisfy(["$uri", "$uri/", "$fastcgi_script_name"].contains) else {
+            guard root == scope.directoryMapping?.directory,
+                paths.allSatisfy(["$uri", "$uri/", "$fastcgi_script_name"].contains)
+            else {
                 throw Unsupported(
                     source: test.origin,
                     advice: "Apus cannot test for these files: set 'fastcgi' manually"
@@ -158,44 +181,6 @@ struct NginxFastCGILocation {
         return existenceTests.contains { !$0.text.contains("fastcgi_script_name") }
     }
 
-    private func readParams() throws(Unsupported) -> Settings {
-        var params: Settings = Settings()
-        for directive in scope.allDirectives("fastcgi_param") where directive.firstArgument != "SCRIPT_FILENAME" {
-            let (name, text): (String, String) = (directive.firstArgument, value(of: directive) ?? "$")
-            params[[name]] = nil
-            if Self.standardValues[name]?.contains(text) == true {
-                guard ["$remote_user", "$server_name"].contains(text) else { continue }
-                diagnostics.addGeneral(
-                    "Scripts get the requested host as SERVER_NAME, and a REMOTE_USER only if Apus has authenticated one."
-                )
-            } else if !withDocumentRoot(text).contains("$") {
-                params[[name]] = .text(withDocumentRoot(text))
-            } else if name.hasPrefix("HTTP_") || name.hasPrefix("PHP_") {
-                // Without the variable, the client would choose the header, or PHP would lose a restriction.
-                throw Unsupported(
-                    source: directive.origin,
-                    advice: "fastcgi.params are constant: use request_headers.set"
-                )
-            } else {
-                diagnostics.add(
-                    .broken,
-                    directive.origin,
-                    "fastcgi.params are constant, so the script does not get this value"
-                )
-            }
-        }
-        return params
-    }
-
-    /// The value of a `fastcgi_param`, with user-defined variables expanded.
-    private func value(of directive: NginxDirective) -> String? {
-        directive.arguments.dropFirst().first.flatMap { scope.uniqueExpansion($0) }?
-            .replacing(#/\$\{(\w+)\}(?!\w)/#) { "$\($0.output.1)" }
-    }
-
-    private func withDocumentRoot(_ text: String) -> String {
-        documentRoot.map { text.replacing(#/\$(?:document|realpath)_root\b/#, with: $0) } ?? text
-    }
 }
 
 extension NginxDirective {
@@ -211,4 +196,5 @@ extension NginxDirective {
 
 extension NginxLocation {
     var fastCGIPass: NginxDirective? { directive.block?.last { $0.name == "fastcgi_pass" } }
+    var hasBackend: Bool { isProxied || fastCGIPass != nil }
 }

@@ -4,6 +4,9 @@ import Base
 // Imports the content handler of a location.
 
 extension NginxImporter {
+    /// The names that `try_files` is commonly given so that every request reaches its fallback.
+    static let placeholderFiles: Set<String> = ["", "/dev/null", "/nonexistent"]
+
     /// Returns the routing steps that deny unauthorized clients and serve the rest with a content handler such as `proxy_pass`.
     func contentSteps(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingTreeNode] {
         let steps = requiringAuth(contentStepsWithoutAuth(block, in: scope, location: location), in: scope)
@@ -49,14 +52,25 @@ extension NginxImporter {
         }
         if handler == nil { steps += notFoundFallbackSteps(in: scope, location: location) }
         if handler == nil, let site = scriptSiteSteps(in: scope, location: location) { return steps + site }
+        return steps + fileSteps(of: block, in: scope, location: location, proxiesFiles: hasTryFiles)
+    }
+
+    /// The steps of a location that looks for files, and of its named fallback.
+    ///
+    /// `proxiesFiles`: Whether nginx proxies the requests for the files that it finds.
+    func fileSteps(
+        of block: [NginxDirective],
+        in scope: NginxScope,
+        location: NginxLocation?,
+        proxiesFiles: Bool = false
+    ) -> [RoutingTreeNode] {
         if let tried = scope.tryFilesDirective, internalRedirectDepth < Self.maxInternalRedirectDepth,
             let next = fallbackLocation(of: tried, in: scope)
         {
-            let all: [RoutingTreeNode] = self.steps(ofFallback: next, for: tried, in: scope, location: location)
-            // A common nginx idiom gives `try_files` a nonexistent file, so that every request reaches the fallback.
-            if tried.arguments.dropLast().allSatisfy(["", "/dev/null", "/nonexistent"].contains) { return steps + all }
-            if !hasTryFiles, let files = staticFileSteps(in: scope, location: location, fallbackSteps: all) {
-                return steps + files
+            let all: [RoutingTreeNode] = steps(ofFallback: next, for: tried, in: scope, location: location)
+            if tried.arguments.dropLast().allSatisfy(Self.placeholderFiles.contains) { return all }
+            if !proxiesFiles, let files = staticFileSteps(in: scope, location: location, fallbackSteps: all) {
+                return files
             }
             diagnostics.add(
                 .changed,
@@ -64,16 +78,15 @@ extension NginxImporter {
                 at: tried.position,
                 "Apus does not check whether these files exist: all requests go to the fallback"
             )
-            let guards: [RoutingTreeNode] =
-                hasTryFiles ? [] : stepsProtectingIndexFiles(ofSkipped: tried, in: scope, location: location)
-            return steps + guards + all
+            return (proxiesFiles ? [] : stepsProtectingIndexFiles(ofSkipped: tried, in: scope, location: location))
+                + all
         }
         let own = ["try_files", "root", "alias", "index", "autoindex"].lazy.compactMap { name in
             block.last { $0.name == name }
         }.first
         // Respond with 404 if the location has no document root to serve files from.
-        guard let source = own ?? scope.rootDirective else { return steps + [notFoundStep(in: scope)] }
-        return steps + (staticFileSteps(in: scope, location: location) ?? [stepReturning501(source)])
+        guard let source = own ?? scope.rootDirective else { return [notFoundStep(in: scope)] }
+        return staticFileSteps(in: scope, location: location) ?? [stepReturning501(source)]
     }
 
     /// The steps for the requests that `error_page 404 = @app` certainly sends to the backend if no file is found.
@@ -138,13 +151,15 @@ extension NginxImporter {
         {
             content.removeFirst()
         }
-        return Self.addingComments(to: applyingLimits(of: scope, to: steps + content), comments: comments)
+        let limited: [RoutingTreeNode] =
+            applyingBodyLimit(of: scope, to: steps) + applyingBodyLimit(of: scope, to: content, ofNamed: fallback)
+        return Self.addingComments(to: applyingLimits(of: scope, to: limited), comments: comments)
     }
 
     /// The named proxy or FastCGI location that `try_files` falls back to, if any.
     private func fallbackLocation(of tryFiles: NginxDirective, in scope: NginxScope) -> NginxLocation? {
         guard let last = tryFiles.arguments.last, !last.hasPrefix("=") else { return nil }
-        guard let found = scope.namedLocation(last), found.isProxied || found.fastCGIPass != nil,
+        guard let found = scope.namedLocation(last), found.hasBackend,
             !scope.isDirectlyInside(found)
         else {
             return nil

@@ -15,12 +15,9 @@ extension NginxImporter {
         var route = ImportedRoute(actionSettings: Settings())
         if let fallbackSteps {
             guard fallbackSteps.count == 1, case .route(.constant(true), let other)? = fallbackSteps.first,
-                other.actionSettings["pool"] != nil,
-                !other.rewritesPathOrQuery, !directory.filePathDiffersFromRequest
+                other.canAlsoServeFiles(of: directory)
             else { return nil }
-            route = other
-            reportHeaderDifferences(of: other, in: scope)
-            reportInheritedAuthentication(of: other, in: scope)
+            route = sharing(other, withFilesIn: scope)
         } else {
             route.settings = staticFileRouteSettings(in: scope)
         }
@@ -45,6 +42,7 @@ extension NginxImporter {
         directory.servesPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
         directory.mediaTypesByExtension = mediaTypes(in: scope).typesByExtension
         if directory.singleFilePath == nil { reportDotfiles(directive, in: scope, location: location) }
+        reportDirectoryPerHost(directory, in: scope)
         reportIndexAndFallbackRedirects(in: directory, scope: scope, location: location)
         if fallbackSteps == nil { addIndexPageHeaderRules(&route, directory, in: scope, location: location) }
         route.actionSettings["files"] = .mapping(directory.filesSettings)
@@ -69,7 +67,7 @@ extension NginxImporter {
     }
 
     /// Responds with 404 to /imgx if /img has an `alias`, where nginx would look outside the directory.
-    private func confining(_ steps: [RoutingTreeNode], toAlias prefix: String?, in scope: NginxScope)
+    func confining(_ steps: [RoutingTreeNode], toAlias prefix: String?, in scope: NginxScope)
         -> [RoutingTreeNode]
     {
         guard let prefix, !prefix.hasSuffix("/"), internalRedirectDepth == 0 else { return steps }
@@ -93,28 +91,41 @@ extension NginxImporter {
         return settings
     }
 
-    /// Warns if static files would get the response headers of the `try_files` fallback instead of their own
-    /// location's.
-    private func reportHeaderDifferences(of route: ImportedRoute, in scope: NginxScope) {
-        let own = commonRouteSettings(in: scope)
-        let keys = ["response_headers", "response_rules"]
-        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.fallbackDirective else {
-            return
+    /// Returns the route of a `try_files` fallback for use with static files, and reports the settings that they lose.
+    private func sharing(_ fallback: ImportedRoute, withFilesIn scope: NginxScope) -> ImportedRoute {
+        guard let tried = scope.fallbackDirective else { return fallback }
+        var own: Settings = commonRouteSettings(in: scope)
+        own["compression"] = compressionSetting(in: scope)
+        own["rate_limit"] = rateLimitSetting(in: scope)
+        own["client_limit"] = clientLimitSetting(in: scope)
+        func differs(_ keys: String...) -> Bool { keys.contains { own[$0] != fallback.settings[$0] } }
+        func report(_ difference: String, of directive: NginxDirective? = nil) {
+            reportBehaviorDifference(directive ?? tried, "static files \(difference); add a separate route for them")
         }
-        let advice: String = "static files get the response headers of the fallback; add a separate route for them"
-        diagnostics.add(.changed, tried.text, at: tried.position, advice)
-    }
-
-    /// Warns if static files would need credentials that nginx requires only for the `try_files` fallback.
-    private func reportInheritedAuthentication(of fallback: ImportedRoute, in scope: NginxScope) {
-        guard let tried = scope.fallbackDirective,
-            authentication(in: scope) == nil || allowsAddressOrCredentials(in: scope),
-            InvalidSettingRemover.authSettingNames.contains(where: { fallback.settings[$0] != nil })
-        else { return }
+        if differs("response_headers", "response_rules") { report("get the response headers of the fallback") }
+        if differs("compression") { report("get the compression of the fallback") }
+        if differs("rate_limit", "client_limit") { report("count toward the limits of the fallback") }
+        if authentication(in: scope) == nil || allowsAddressOrCredentials(in: scope), fallback.authenticates {
+            report("inherit the authentication of the fallback")
+        }
+        if !scope.isOn("etag", default: true) {
+            report("have an ETag if they have a fallback", of: scope.lastDirective("etag"))
+        }
+        if !mediaTypes(in: scope).rules.isEmpty {
+            report(
+                "with a fallback get Apus's default media types",
+                of: scope.lastDirective("default_type") ?? scope.lastDirective("types")
+            )
+        }
+        guard differs("access_log") else { return fallback }
+        // Losing lines is worse than gaining some.
+        var route: ImportedRoute = fallback
+        route.settings["access_log"] = nil
         reportBehaviorDifference(
-            tried,
-            "static files inherit the authentication of the fallback; add a separate route for them"
+            scope.peek("access_log").first { $0.firstArgument == "off" } ?? tried,
+            "static files share a route with their fallback, so access_log off applies to neither; add a separate route"
         )
+        return route
     }
 
     private func reportUnsupportedIndexSettings(of root: NginxDocumentRoot, in scope: NginxScope) {
@@ -129,6 +140,22 @@ extension NginxImporter {
                 "directory listings are not supported: the directory is treated as not found"
             )
         }
+    }
+
+    /// Reports a root such as `/srv/$host`, since Apus confines requests only to the directory before the variable.
+    private func reportDirectoryPerHost(_ root: NginxDocumentRoot, in scope: NginxScope) {
+        guard let template = root.filePathTemplate, let directive = root.directive,
+            NginxCacheVariables(scope: scope).forwardingHeaders.reaches(
+                from: [template],
+                where: {
+                    ["${host}", "${tls:sni}", "${header:"].contains(where: $0.contains)
+                }
+            )
+        else { return }
+        let advice: String =
+            "the sites in \(root.path) are not separated, so a link in one can lead to another's files, "
+            + "and a host in uppercase gets 404: add a route for each host"
+        diagnostics.add(.unprotected, directive.origin, advice)
     }
 
     /// Reports that Apus hides dotfiles, unless nginx denies them too.
@@ -230,6 +257,16 @@ extension NginxScope {
 }
 
 extension ImportedRoute {
+    /// Whether the route goes to a pool, and rewrites the path just as the files of a document root need it.
+    fileprivate func canAlsoServeFiles(of root: NginxDocumentRoot) -> Bool {
+        guard actionSettings["fastcgi"] != nil else {
+            return actionSettings["pool"] != nil && !rewritesPathOrQuery && !root.filePathDiffersFromRequest
+        }
+        return settings["rewrite.path"] == nil && root.filePathTemplate == nil
+            && actionSettings["fastcgi.prefix"]?.text == root.aliasedPrefix.map(RouteMatchBuilder.withoutTrailingSlash)
+            && (root.aliasedPrefix != nil || settings["rewrite.path_prefix"] == nil)
+    }
+
     /// Whether the route rewrites the path or query.
     var rewritesPathOrQuery: Bool {
         ["path", "path_prefix", "query"].contains { settings[["rewrite", $0]] != nil }

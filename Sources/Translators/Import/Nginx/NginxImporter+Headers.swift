@@ -224,7 +224,9 @@ extension NginxImporter {
     private func hidingBackendHeaders(in settings: Settings, onSuccess: Settings, scope: NginxScope) -> Settings {
         var settings: Settings = settings
         var rules: [Setting] = settings["response_rules"]?.elements ?? []
-        if importedConfig.hasInternalRedirects {
+        // Without `protected_files`, removing the header would leave an empty response that looks like a success.
+        let rejectsRedirects: Bool = !scope.serverIndex.downloadLocations.isEmpty && protectedFiles(in: scope).isEmpty
+        if rejectsRedirects {
             rules.append([
                 "match": ["headers": ["x-accel-redirect": ["present": "true"]]], "status": "501",
                 "headers": ["remove": "x-accel-redirect"],
@@ -233,7 +235,7 @@ extension NginxImporter {
         // Remove hidden headers first, so that headers added under the same name survive.
         let passed =
             scope.allDirectives("proxy_pass_header").map { $0.firstArgument.lowercased() }
-            + (importedConfig.hasInternalRedirects ? ["x-accel-redirect"] : [])
+            + (rejectsRedirects ? ["x-accel-redirect"] : [])
         let added =
             (settings["response_headers.add"] ?? .list([])).settings.entries
             + (onSuccess["add"]?.settings.entries ?? [])

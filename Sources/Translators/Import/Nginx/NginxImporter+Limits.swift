@@ -91,6 +91,44 @@ extension NginxImporter {
         }
     }
 
+    /// Lowers the body limits of an internal redirect's routes to that of `scope`, since nginx checks both.
+    func applyingBodyLimit(of scope: NginxScope, to steps: [RoutingTreeNode]) -> [RoutingTreeNode] {
+        guard let limit = scope.bodyLimit else { return steps }
+        return steps.map {
+            $0.changingRoutes { route in
+                if route.isProxied, limit.bytes < route.settings["limits.body_size"]?.bytes ?? .max {
+                    route.settings["limits.body_size"] = limit
+                }
+            }
+        }
+    }
+
+    /// Gives a named location's routes the body limit of `scope`, which is the only one that checks `Content-Length`.
+    ///
+    /// A lower limit in the named location itself is kept.
+    func applyingBodyLimit(of scope: NginxScope, to steps: [RoutingTreeNode], ofNamed location: NginxLocation)
+        -> [RoutingTreeNode]
+    {
+        let named: NginxScope = scope.serverScope.entering(location)
+        guard let first = scope.bodyLimit, let second = named.bodyLimit, first != second,
+            let directive = scope.peek("client_max_body_size").last ?? named.peek("client_max_body_size").last
+        else { return steps }
+        let hasOwn: Bool = location.directive.block?.contains { $0.name == "client_max_body_size" } == true
+        let limit: Setting = hasOwn && second.bytes < first.bytes ? second : first
+        reportBehaviorDifference(
+            directive,
+            "all bodies for \(location.pathPattern) are limited to \(limit.text ?? ""), whereas nginx applies "
+                + "\(first.text ?? "") to those with Content-Length and \(second.text ?? "") to others"
+        )
+        return steps.map {
+            $0.changingRoutes { route in
+                if route.isProxied, route.settings["limits.body_size"] == second {
+                    route.settings["limits.body_size"] = limit
+                }
+            }
+        }
+    }
+
     /// Warns if an nginx limit rejects requests with a status other than 429.
     private func reportRejectionStatus(setBy name: String, for limit: NginxDirective, in scope: NginxScope) {
         let status: String = scope.lastDirective(name)?.firstArgument ?? "503"
@@ -144,6 +182,18 @@ extension NginxImporter {
         }
         return found.map { .mapping($0) }
     }
+}
+
+extension NginxScope {
+    /// The effective `client_max_body_size`, or nil if it is invalid.
+    fileprivate var bodyLimit: Setting? {
+        DirectiveValueConverter.byteSize.convert(lastDirective("client_max_body_size")?.arguments ?? ["1m"])
+    }
+}
+
+extension Setting {
+    /// The value of a size such as `1MiB` or `unlimited`.
+    fileprivate var bytes: Int { text.flatMap(UnitConverter.parseFormattedSize) ?? .max }
 }
 
 extension NginxDirective {

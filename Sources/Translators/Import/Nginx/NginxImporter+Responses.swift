@@ -142,7 +142,9 @@ extension NginxImporter {
         isInErrorPage = true
         defer { isInErrorPage = false }
         _ = reportUnsupportedDirectives(location.directive.block ?? [])
-        let steps: [RoutingTreeNode] = handlerSteps(of: location, in: scope.serverScope.entering(location))
+        let own: [RoutingTreeNode] = handlerSteps(of: location, in: scope.serverScope.entering(location))
+        let steps: [RoutingTreeNode] =
+            location.hasBackend ? applyingBodyLimit(of: scope, to: own, ofNamed: location) : own
         let jump: RoutingTreeNode = RoutingTreeNode.group(.constant(true), steps).changingRoutes {
             // Without `=`, a response with a body keeps the error's status.
             guard !page.arguments.contains("="),

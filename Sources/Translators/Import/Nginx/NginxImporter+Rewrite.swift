@@ -117,8 +117,12 @@ extension NginxImporter {
         let outer: NginxScope = scope.serverScopeAfterRewrite
         reportSkippedTrailingSlashRedirect(after: search, in: scope.serverIndex)
         guard let found = matchingLocationSteps(for: search, in: outer) else { return nil }
-        if found.isOver { return denials + found.steps }
-        return denials + found.steps + contentSteps(of: scope.enclosingBlocks[1], in: scope.serverScope, location: nil)
+        let steps: [RoutingTreeNode] =
+            found.steps
+            + (found.isOver ? [] : contentSteps(of: scope.enclosingBlocks[1], in: scope.serverScope, location: nil))
+        // nginx checks the size of a body whenever it has selected a location by its path.
+        let hasCheckedSize: Bool = scope.enclosingLocations.last.map { NginxLocation($0).kind != .named } ?? false
+        return denials + (hasCheckedSize ? applyingBodyLimit(of: scope, to: steps) : steps)
     }
 
     /// Translates only the directives that respond with a client error whatever the path, and the `set`s that they may need.
@@ -281,6 +285,14 @@ extension NginxImporter {
         case .route(let when, var route):
             guard route.isProxied || route.actionSettings["files"] != nil else { return step }
             var target = target
+            if let prefix = route.actionSettings["fastcgi.prefix"]?.text {
+                guard target.hasPrefix(prefix + "/"), rewrite.newPrefix == nil, route.actionSettings["files"] == nil
+                else {
+                    return .route(when, fallBackTo501())
+                }
+                target.removeFirst(prefix.count)
+                route.pathCaptures.replacedPrefix = nil
+            }
             let isElsewhere = route.actionSettings["files"] != nil && route.rewritesPathOrQuery
             if isElsewhere {
                 // This static file route already rewrites the path. If it prepends the variable part of a `root`,

@@ -14,7 +14,6 @@ extension NginxImporter {
     func readServers(_ servers: [NginxDirective], _ scope: NginxScope) -> [ListenerServers] {
         var addresses: [String] = []
         var entries: [String: [ServerListenPair]] = [:]
-        for server in servers { reportInternalRedirects(server) }
         for server in servers {
             let steps = steps(ofServer: server, in: scope)
             for listen in Self.listenDirectives(server) {
@@ -116,24 +115,6 @@ extension NginxImporter {
         )
         listener.routes = assembly.routes(of: steps)
         return listener
-    }
-
-    /// Reports `internal` locations that are reached through X-Accel-Redirect.
-    private func reportInternalRedirects(_ server: NginxDirective) {
-        let all = server.descendants
-        let users = ["error_page", "auth_request", "mirror", "auth_jwt_key_request", "try_files"]
-        let pages = all.filter { users.contains($0.name) }.compactMap(\.arguments.last)
-        for location in all where location.name == "location" {
-            let text = location.arguments.last ?? ""
-            guard !pages.contains(where: { $0.hasPrefix(text) }) else { continue }
-            // A front controller is internal so that only `try_files` reaches it.
-            if NginxLocation(location).fastCGIPass != nil { continue }
-            guard let mark = location.block?.first(where: { $0.name == "internal" }) else { continue }
-            let advice =
-                "X-Accel-Redirect is not supported and returns 501; make the backend send the file"
-            diagnostics.add(.returns501, location.text, at: mark.position, advice)
-            importedConfig.hasInternalRedirects = true
-        }
     }
 
     // MARK: Hosts

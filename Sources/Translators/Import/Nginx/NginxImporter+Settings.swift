@@ -30,6 +30,7 @@ extension NginxImporter {
         if let limit = rateLimitSetting(in: scope) { settings["rate_limit"] = limit }
         settings["client_limit"] = clientLimitSetting(in: scope)
         settings["mirror"] = mirrorSetting(in: scope)
+        settings["protected_files"] = protectedFilesSetting(in: scope)
         return settings
     }
 

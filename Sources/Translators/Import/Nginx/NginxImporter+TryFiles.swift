@@ -37,7 +37,7 @@ extension NginxImporter {
         let advice: String =
             last.hasPrefix("/") && isProtected(last, from: scope)
             ? "the fallback has other access rules than this location: give both the same rules and import again"
-            : "unsupported try_files fallback: keep it in nginx on a separate port and proxy to it"
+            : "unsupported try_files fallback: add a route with 'files' and a pool for the missing files"
         return (paths, .notImplemented(diagnostics.add(.returns501, directive.text, at: directive.position, advice)))
     }
 

@@ -79,7 +79,7 @@ final class NginxImporter {
             )
         }
         let blocks: [[NginxDirective]] = [http] + main.filter { $0.name == "stream" }.compactMap(\.block)
-        diagnostics.report(unread: blocks.flatMap(\.unread))
+        diagnostics.report(unread: blocks.flatMap { $0.unread() })
         return importedConfig
     }
 
@@ -132,7 +132,9 @@ final class NginxImporter {
         let routes = importedConfig.listeners.filter { $0.kind == .http }.flatMap(\.routes)
         var all: [String] = []
         if !routes.isEmpty { all.append("unless set, clients time out after 10s (headers), 30s (body) and 60s (idle)") }
-        if routes.contains(where: \.isProxied) { all.append("Apus forwards headers with underscores") }
+        if routes.contains(where: { $0.isProxied && $0.actionSettings["fastcgi"] == nil }) {
+            all.append("HTTP backends get headers with underscores")
+        }
         if routes.contains(where: { $0.actionSettings["respond.headers.content-type"] != nil }) {
             all.append("the 'return' directive sends the same Content-Type regardless of the path's extension")
         }
@@ -243,8 +245,10 @@ final class NginxImporter {
         }) {
             all.append("an alias may serve an index file without redirecting /dir to /dir/")
         }
-        if directives.contains(where: { $0.name == "proxy_pass" }) {
-            all.append("X-Accel-Redirect is not followed, and X-Accel-Charset and X-Accel-Limit-Rate have no effect")
+        if directives.contains(where: { $0.name == "proxy_pass" || $0.name == "fastcgi_pass" }) {
+            all.append(
+                "X-Accel-Redirect is followed only into protected_files, and X-Accel-Charset and X-Accel-Limit-Rate have no effect"
+            )
         }
         return all
     }

@@ -145,13 +145,7 @@ struct NginxVariableTranslator {
     /// With `keepsQuery`, the request's query string is kept unless the target ends with `?`.
     func redirect(to target: String, status: Int, keepsQuery: Bool) -> ImportedRoute? {
         guard let target = scope.uniqueExpansion(target, keepsMapVariables: true) else { return nil }
-        // A redirect target that starts with a `map` variable may expand to a complete URL, so it cannot be split into
-        // scheme, host and path.
-        if let first = NginxBuiltinVariables.firstVariable(in: target, where: { scope.mapName(of: $0) != nil }),
-            first.range.lowerBound == target.startIndex
-        {
-            return literalRedirect(target, status, keepsQuery: keepsQuery)
-        }
+        if startsWithPossibleURL(target) { return literalRedirect(target, status, keepsQuery: keepsQuery) }
         if !scope.isOn("absolute_redirect", default: true), !target.contains("://") {
             return literalRedirect(target, status, keepsQuery: keepsQuery)
         }
@@ -196,6 +190,16 @@ struct NginxVariableTranslator {
         var route = ImportedRoute(actionSettings: Settings())
         route.actionSettings["redirect"] = .mapping(settings)
         return route
+    }
+
+    /// Whether a target starts with a variable that may be a complete URL, which cannot be split into its parts.
+    private func startsWithPossibleURL(_ target: String) -> Bool {
+        guard let first = NginxBuiltinVariables.variables(in: target).first, first.range.lowerBound == target.startIndex
+        else { return false }
+        guard Int(first.name) != nil else {
+            return !["scheme", "uri", "document_uri", "request_uri"].contains(first.name)
+        }
+        return if case .text? = scope.captureGroups { true } else { false }
     }
 
     /// Whether a URL's host or port has a variable, such as a capture or a map, whose value may begin the path.

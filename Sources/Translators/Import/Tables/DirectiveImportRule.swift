@@ -194,6 +194,9 @@ enum UnitConverter {
         return number * unit
     }
 
+    /// Parses a size as ``formatted(bytes:)`` writes it.
+    static func parseFormattedSize(_ text: String) -> Int? { parseSize(text.filter { $0 != "i" && $0 != "B" }) }
+
     /// Formats a byte count in the largest unit that gives a whole number.
     static func formatted(bytes: Int) -> String {
         let units = ["B", "KiB", "MiB", "GiB"]

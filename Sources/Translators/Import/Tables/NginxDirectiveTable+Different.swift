@@ -57,7 +57,7 @@ extension NginxDirectiveTable {
         ),
         "merge_slashes": ruleIfDirectiveIsOff(.changed("Apus route matching always merges slashes")),
         "underscores_in_headers": ruleIfDirectiveIsOff(
-            .changed("Apus forwards headers with underscores, unless they could spoof a header that it sets")
+            .changed("HTTP backends get headers with underscores, unless they could spoof a header that Apus sets")
         ),
         "ignore_invalid_headers": ruleIfDirectiveIsOff(.changed("Apus rejects requests with invalid headers with 400")),
         "chunked_transfer_encoding": ruleIfDirectiveIsOff(.changed("in Apus, responses of unknown length are chunked")),
@@ -170,7 +170,9 @@ extension NginxDirectiveTable {
     )
     private static let ignoreHeadersRule = DirectiveImportRule.byArguments { words in
         words.contains { $0.lowercased() == "x-accel-redirect" }
-            ? .changed("responses with X-Accel-Redirect become 501 if the nginx server has an 'internal' location")
+            ? .changed(
+                "responses with X-Accel-Redirect become an error if they come from FastCGI or the server has an 'internal' location"
+            )
             : .unneeded("these headers only affect caching")
     }
     private static let clearHeadersRule = DirectiveImportRule.byArguments { words in

@@ -18,7 +18,7 @@ enum YAMLKeyOrder {
         "request_headers", "response_headers", "response_rules",
         "error_pages", "intercept_errors", "compression", "cache", "mirror", "retries", "timeouts", "access_log",
         "queue", "keepalive", "request_buffering", "response_buffering", "abort_on_close", "on_down", "drain_deadline",
-        "files", "fastcgi", "pool", "pools", "split_key", "redirect", "respond", "routes",
+        "protected_files", "files", "fastcgi", "pool", "pools", "split_key", "redirect", "respond", "routes",
         // Keys under `timeouts`.
         "head", "connect", "body", "response", "idle", "tunnel",
     ]

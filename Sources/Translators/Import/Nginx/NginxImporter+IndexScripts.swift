@@ -1,0 +1,91 @@
+import ApusConfiguration
+
+// Apus never looks for scripts on disk, so the directories with an index script get their routes at import time.
+extension NginxImporter {
+    /// How many directories deep, and how many, index scripts are searched for.
+    private static let indexSearchLimits: (depth: Int, count: Int) = (3, 64)
+
+    /// The steps for the location's directories whose index file on this host is a PHP script.
+    func indexScriptSteps(in root: NginxDocumentRoot, scope: NginxScope, location: NginxLocation?) -> [RoutingTreeNode]
+    {
+        guard !root.indexScripts.isEmpty, location?.mayMatchTrailingSlash ?? true,
+            let index = scope.lastDirective("index")
+        else { return [] }
+        let found: ArraySlice<String> = findIndexScripts(in: root, scope: scope, location: location)
+            .prefix(Self.indexSearchLimits.count)
+        guard found.contains(where: { scope.location(for: $0)?.fastCGIPass != nil }) else {
+            if environment.paths(matching: root.path + "/*").isEmpty {
+                reportBehaviorDifference(
+                    index,
+                    "\(root.path) has no files on this host, so no directory runs its index script: import again where the files are"
+                )
+            }
+            return []
+        }
+        let names: String = root.indexScripts.joined(separator: " or ")
+        reportBehaviorDifference(
+            index,
+            "\(names) runs for the \(found.count) directories found on this host: add routes for later or deeper ones"
+        )
+        // Apus finds only index.php by itself, so any other script is the fallback of a route of its own.
+        let usual: [NginxDirective?: [String]] = Dictionary(grouping: found.filter { $0.hasSuffix("/index.php") }) {
+            scope.location(for: $0)?.directive
+        }
+        let groups: [[String]] = usual.values + found.filter { !$0.hasSuffix("/index.php") }.map { [$0] }
+        return groups.sorted { $0.lexicographicallyPrecedes($1) }.flatMap {
+            steps(forIndexScripts: $0, index: index, scope: scope)
+        }
+    }
+
+    /// Returns the request paths of the scripts.
+    private func findIndexScripts(in root: NginxDocumentRoot, scope: NginxScope, location: NginxLocation?) -> [String] {
+        let alias: String = String((root.aliasedPrefix ?? "").withTrailingSlash.dropLast())
+        let top: String = root.path + (location?.literalPrefix ?? "").dropFirst(alias.count)
+        var scripts: [String] = []
+        for depth in 0...Self.indexSearchLimits.depth {
+            for name in root.indexScripts {
+                let pattern: String = "\(top)\(String(repeating: "/*", count: depth))/\(name)"
+                for path in environment.paths(matching: pattern).sorted() {
+                    let parent: String = Self.baseDirectory(of: path)
+                    let directory: String = alias + parent.dropFirst(root.path.count)
+                    guard directory.allSatisfy({ $0.isLiteralInPathRegex || ".~@+".contains($0) }),
+                        scope.location(for: directory)?.directive == location?.directive,
+                        root.indexFiles.prefix(while: { $0 != name }).allSatisfy({
+                            environment.paths(matching: parent + $0).isEmpty
+                        })
+                    else { continue }
+                    scripts.append(directory + name)
+                }
+            }
+        }
+        return scripts
+    }
+
+    /// The steps for the directories of scripts that share a location.
+    private func steps(forIndexScripts scripts: [String], index: NginxDirective, scope: NginxScope) -> [RoutingTreeNode]
+    {
+        let directories: [String] = scripts.map(Self.baseDirectory)
+        let isDirectory: ConditionExpression = .condition(.path, directories.map { .exact($0) })
+        guard let steps = steps(running: .init(scripts: scripts), for: scripts, from: scope) else {
+            let isDenied: Bool = clientAllowedCondition(in: scope.scope(for: scripts[0])).simplified == .constant(false)
+            let advice: String = "\(scripts[0]) has other rules than its directory: add a route with the script's rules"
+            let route: ImportedRoute =
+                isDenied
+                ? .responding(withStatus: 403) : .notImplemented(diagnostics.add(.returns501, index.origin, advice))
+            return [.route(isDirectory, route)]
+        }
+        let names: [StringMatchPattern] = directories.filter { $0 != "/" }.map { .exact(String($0.dropLast())) }
+        var redirect: ImportedRoute? =
+            names.isEmpty
+            ? nil : NginxVariableTranslator(scope: scope).redirect(to: "$uri/", status: 301, keepsQuery: true)
+        redirect?.settings = commonRouteSettings(in: scope, status: 301)
+        return [.group(isDirectory, steps)] + (redirect.map { [.route(.condition(.path, names), $0)] } ?? [])
+    }
+}
+
+extension NginxDocumentRoot {
+    /// The index files that are PHP scripts.
+    var indexScripts: [String] {
+        indexFiles.filter { $0.hasSuffix(".php") && !$0.contains { "/*?[".contains($0) } }
+    }
+}
