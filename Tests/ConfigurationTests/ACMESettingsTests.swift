@@ -94,7 +94,7 @@ import Testing
     @Test(
         arguments: [
             ("127.0.0.1:80", "127.0.0.1:443", [.http, .tls]), ("127.0.0.1:8080", "127.0.0.1:8443", [.http, .tls]),
-            ("127.0.0.1:8080", "127.0.0.1:443", [.tls, .http]), (nil, "127.0.0.1:8443", [.tls]),
+            ("127.0.0.1:8080", "127.0.0.1:443", [.tls, .http]), (nil, "127.0.0.1:8443", [.tls, .http]),
         ] as [(String?, String, [ACMESettings.Challenge])]
     )
     func portsDetermineChallengeTypes(plain: String?, secure: String, challenges: [ACMESettings.Challenge]) throws {
@@ -111,6 +111,29 @@ import Testing
         }
         #expect(try chosen("{}") == challenges)
         #expect(try chosen("{challenge: tls-alpn-01}") == [.tls])
+    }
+
+    @Test(
+        arguments: [
+            ("[['*.a.example', b.a.example]]", "dns: {exec: /hook}", "'b.a.example' in one certificate"),
+            ("[['*.a.example', a.example, c.b.a.example], b.a.example]", "dns: {exec: /hook}", nil),
+            ("[192.0.2.1]", "acme_server: letsencrypt-staging", "profile: shortlived"),
+            ("[192.0.2.1]", "profile: shortlived", nil),
+            ("[192.0.2.1]", "acme_server: {url: 'https://ca.example'}", nil),
+            ("[\((1...26).map { "n\($0).example" })]", "profile: tlsserver", "more than 25 names"),
+            ("[\((1...25).map { "n\($0).example" })]", "profile: tlsserver", nil),
+            ("[\((1...26).map { "n\($0).example" })]", "profile: classic", nil),
+        ] as [(String, String, String?)]
+    )
+    func ordersThatLetsEncryptRejectsAreReported(names: String, section: String, text: String?) throws {
+        var warnings: [String] = []
+        _ = try Configuration.load(
+            yaml: yaml("{auto: \(names)}", "{\(section)}"),
+            file: "a",
+            checkRegex: { _ in nil },
+            warn: { if $0.message.contains("Let's Encrypt") { warnings.append($0.message) } }
+        )
+        #expect(warnings.map { $0.contains(text ?? "") } == (text == nil ? [] : [true]))
     }
 
     @Test func autoRequiresTheCertificatesSection() {

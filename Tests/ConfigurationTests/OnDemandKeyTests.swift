@@ -9,7 +9,9 @@ import Testing
     @Test func needsNoOtherCertificate() throws {
         let configuration = try load(Self.ask + Self.listener + Sample.pools)
         #expect(configuration.acme?.permissionURL == "http://10.0.0.5/allowed?key=1")
-        #expect(configuration.listeners[0].tls?.ordersOnDemand == true && configuration.acme?.challenges == [.tls])
+        #expect(
+            configuration.listeners[0].tls?.ordersOnDemand == true && configuration.acme?.challenges == [.tls, .http]
+        )
     }
 
     private static let errors: [(String, String)] = [

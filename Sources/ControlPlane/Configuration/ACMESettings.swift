@@ -44,12 +44,13 @@ package struct ACMESettings: Sendable, Equatable {
 
         /// The Let's Encrypt production server, configured as `letsencrypt`.
         package static let letsEncrypt = Self(directoryURL: "https://acme-v02.api.letsencrypt.org/directory")
+        static let letsEncryptStaging = Self(directoryURL: "https://acme-staging-v02.api.letsencrypt.org/directory")
         /// The ZeroSSL server, configured as `zerossl`; it requires external account binding.
         static let zeroSSL = Self(directoryURL: "https://acme.zerossl.com/v2/DV90")
         /// ACME servers that can be configured by name.
         static let wellKnownServersByName = [
             "letsencrypt": letsEncrypt,
-            "letsencrypt-staging": Self(directoryURL: "https://acme-staging-v02.api.letsencrypt.org/directory"),
+            "letsencrypt-staging": letsEncryptStaging,
             "zerossl": zeroSSL,
         ]
     }

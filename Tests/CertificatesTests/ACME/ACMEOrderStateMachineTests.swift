@@ -90,6 +90,20 @@ import Testing
         #expect(server.orders.map(\.replaces) == [errors == 2 ? "a.b" : nil])
     }
 
+    @Test mutating func a_conflict_means_that_validation_has_begun() {
+        server.responsesAfterProcessing = [("challenge", server.rejection("conflict", status: 409))]
+        var machine = machine()
+        #expect(run(&machine).0 == .issued(MockACMEServer.certificate(0)))
+        #expect(server.log.count { $0.hasPrefix("challenge") } == 1 && server.violations == [])
+    }
+
+    @Test func a_long_problem_keeps_its_link() {
+        let link = "https://ca.test/unpause?jwt=" + String(repeating: "a", count: 900)
+        let summary = ACMEProblem(detail: String(repeating: "a.test, ", count: 100) + link).summary
+        #expect(summary.hasSuffix(" " + link) && summary.count <= 301 + link.count)
+        #expect(ACMEProblem(detail: String(repeating: link + " ", count: 100)).summary.count < 4_400)
+    }
+
     @Test mutating func an_account_alone_places_no_order() {
         var machine = ACMEOrderStateMachine(
             directory: MockACMEServer.directory,

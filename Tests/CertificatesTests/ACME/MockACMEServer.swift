@@ -44,6 +44,8 @@ struct MockACMEServer {
     var oneShotResponses: [(path: String, response: ACMEOrderStateMachine.Response)] = []
     /// Responses that always replace the normal one.
     var fixedResponses: [(path: String, response: ACMEOrderStateMachine.Response)] = []
+    /// Responses that replace the normal one, although the request has taken effect.
+    var responsesAfterProcessing: [(path: String, response: ACMEOrderStateMachine.Response)] = []
     /// Whether responses include a nonce.
     var givesNonces = true
     /// The challenge types that the server offers.
@@ -73,6 +75,7 @@ struct MockACMEServer {
             } else {
                 self.respond(path, payload)
             }
+        response = responsesAfterProcessing.first { path.hasPrefix($0.path) }?.response ?? response
         if path != "dir", response.nonce == nil, givesNonces { response.nonce = newNonce() }
         return response
     }

@@ -18,6 +18,8 @@ struct ReleasedConfigurationTests {
         "web.listeners[web].routes[1].match.body.maxBodyBytes: 65536",
         "web.listeners[web].routes[2].match.body.maxBodyBytes: 65536",
         "web.listeners[web].routes[3].match.body.maxBodyBytes: 65536",
+        "acme.acme.challenges: [tls]",
+        "scripts.acme.challenges: [tls]",
         "layer4.kubernetes.restrictsHostToOneNamespace: false",
     ]
 

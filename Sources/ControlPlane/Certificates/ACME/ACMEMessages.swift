@@ -111,6 +111,8 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
     }
 
     private static let maxMessageLength = 300
+    /// The bytes of URLs that a message may have besides its text.
+    private static let maxURLBytes: Int = 4_096
 
     var type: String?
     var detail: String?
@@ -151,10 +153,23 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
     }
 
     /// Removes line breaks and other control characters, and truncates the result.
+    ///
+    /// URLs stay whole, since the operator may have to open one, as when Let's Encrypt has paused a name.
     private static func singleLine(_ text: String) -> String {
         let words = text.split { character in
             character.isWhitespace || character.unicodeScalars.contains { $0.properties.generalCategory == .control }
         }
-        return String(words.joined(separator: " ").prefix(maxMessageLength))
+        var (textRoom, urlRoom): (Int, Int) = (maxMessageLength, maxURLBytes)
+        var kept: [Substring] = []
+        for word in words {
+            if word.contains("https://"), word.utf8.count <= urlRoom {
+                kept.append(word)
+                urlRoom -= word.utf8.count + 1
+            } else if textRoom > 0 {
+                kept.append(word.prefix(textRoom))
+                textRoom -= word.count + 1
+            }
+        }
+        return kept.joined(separator: " ")
     }
 }

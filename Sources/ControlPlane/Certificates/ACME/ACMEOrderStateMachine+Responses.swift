@@ -223,6 +223,10 @@ extension ACMEOrderStateMachine {
 
 // MARK: Error responses
 
+extension ACMEOrderStateMachine.Stage {
+    fileprivate var isValidation: Bool { if case .validate = self { true } else { false } }
+}
+
 extension ACMEOrderStateMachine {
     private mutating func handleErrorResponse(_ response: Response) -> Step {
         let problem = ACMEProblem.parse(response.body)
@@ -265,6 +269,10 @@ extension ACMEOrderStateMachine {
         case "orderNotReady" where pollCount < Self.maxNonceRetries:
             stage = .poll
             return schedulePoll(response)
+        case "conflict" where stage.isValidation:
+            // The server is already validating, after a request whose response was lost.
+            (consecutiveFailureCount, rejectedNonceCount) = (0, 0)
+            return handleSignedResponse(response)
         case "rateLimited":
             // Without Retry-After, end this attempt rather than retry too early.
             guard response.retryAfter != nil else { return .failed(Failure(text: problem.summary, isTemporary: true)) }

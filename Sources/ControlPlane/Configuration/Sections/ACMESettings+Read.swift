@@ -219,7 +219,7 @@ extension Listener {
     }
 
     /// Whether the listener uses ACME, even if it has no hosts yet.
-    fileprivate var usesACME: Bool {
+    package var usesACME: Bool {
         tls.map { $0.usesACMEForRouteHosts || $0.ordersOnDemand || !$0.acmeNames.isEmpty } ?? false
     }
 
@@ -245,7 +245,9 @@ extension ACMESettings {
         // A listener on a systemd socket has an unknown port, so assume that it may be port 80.
         let mayServePort80 = plain.contains { $0.port == nil || $0.port == 80 }
         if plain.isEmpty {
-            certificates.challenges = [.tls]
+            // A CDN blocks TLS-ALPN-01, but redirects HTTP-01 to an HTTPS listener.
+            certificates.challenges =
+                listeners.contains { $0.usesACME && $0.tcpRoutes == nil } ? [.tls, .http] : [.tls]
         } else if !mayServePort80, listeners.contains(where: { $0.port == 443 && $0.usesACME }) {
             certificates.challenges = [.tls, .http]
         }
@@ -304,6 +306,13 @@ extension Configuration {
         if let address = names.first(where: { IPAddress($0) != nil }), acmeSettings?.dnsChallenge != nil {
             field.reportError(
                 "\(DiagnosticFormatter.quoted(address)) cannot use the DNS challenge; remove it or 'certificates.dns'"
+            )
+        }
+        for (listener, field) in automatic {
+            guard let tls = listener.tls else { continue }
+            acmeSettings?.warnAboutRejectedOrders(
+                of: tls,
+                at: AddressConflictChecker.configuredValue("tls", of: field) ?? field
             )
         }
         if !listeners.contains(where: \.listener.isPlainHTTP), acmeSettings?.challenges == [.http] {

@@ -153,6 +153,21 @@ import Testing
         Array(path.utf8).withUnsafeBytes { responder.response(to: $0) }.map { String(decoding: $0.body, as: UTF8.self) }
     }
 
+    @Test func an_https_listener_responds_only_to_the_challenges_of_pending_orders() throws {
+        let yaml = """
+            certificates: {acme_server: letsencrypt}
+            listeners: {web: {address: "127.0.0.1:443", tls: {auto: [a.example]}, routes: [{respond: {body: ok}}]}}
+            """
+        let listener = try Configuration.load(yaml: yaml, file: "a") { _ in nil }.listeners[0]
+        let issued = IssuedCertificates()
+        var published = CertificateIssuanceStateMachine.ServedCertificateState()
+        (published.keyAuthorizations, published.thumbprint) = (["0123456789abcdef": "pending"], "print")
+        _ = issued.replaceCertificates(with: published)
+        let filter = try #require(ACMEChallengeFilter(issued, listener: listener, hasChallengeRoute: false))
+        #expect(self.response(filter, "/.well-known/acme-challenge/0123456789abcdef") == "pending")
+        #expect(self.response(filter, "/.well-known/acme-challenge/another-token_0123") == nil)
+    }
+
     @Test func http_challenges_precede_routes_unless_a_route_names_the_path() throws {
         let issued = IssuedCertificates()
         let path = "/.well-known/acme-challenge/"

@@ -11,14 +11,16 @@ final class ACMEChallengeFilter: HTTPFilter {
     private static let tokenLengthRange = 16...256
 
     private let issuedCertificates: IssuedCertificates
-    /// Whether a route matches the ACME challenge path, and so receives the challenges for orders that Apus did not
-    /// place.
-    private let hasChallengeRoute: Bool
+    /// Whether the challenges for orders that Apus did not place are routed normally.
+    private let routesOtherChallenges: Bool
 
     /// Returns nil for a listener that does not receive ACME challenges.
+    ///
+    /// A TLS listener receives them when a CDN redirects the CA to HTTPS. Its backends may have orders of their own.
     init?(_ issuedCertificates: IssuedCertificates?, listener: Listener, hasChallengeRoute: Bool) {
-        guard let issuedCertificates, listener.servesACMEChallenges else { return nil }
-        (self.issuedCertificates, self.hasChallengeRoute) = (issuedCertificates, hasChallengeRoute)
+        guard let issuedCertificates, listener.servesACMEChallenges || listener.usesACME else { return nil }
+        self.issuedCertificates = issuedCertificates
+        self.routesOtherChallenges = hasChallengeRoute || listener.tls != nil
     }
 
     /// Whether a route explicitly matches the ACME HTTP-01 challenge path.
@@ -44,15 +46,18 @@ final class ACMEChallengeFilter: HTTPFilter {
         let token = UnsafeRawBufferPointer(rebasing: path.dropFirst(Self.challengePathPrefix.count))
         guard ACMESyntax.isToken(token) else { return nil }
         let text = String(decoding: token, as: UTF8.self)
-        return self.issuedCertificates.keyAuthorization(forToken: text, requiresPendingOrder: self.hasChallengeRoute)
-            .map {
-                response in
-                let headers = "Content-Type: text/plain\r\nContent-Length: \(response.utf8.count)\r\n"
-                return RouteGeneratedResponse(
-                    status: 200,
-                    head: Array("HTTP/1.1 200 OK\r\n\(headers)".utf8),
-                    body: Array(response.utf8)
-                )
-            }
+        return self.issuedCertificates.keyAuthorization(
+            forToken: text,
+            requiresPendingOrder: self.routesOtherChallenges
+        )
+        .map {
+            response in
+            let headers = "Content-Type: text/plain\r\nContent-Length: \(response.utf8.count)\r\n"
+            return RouteGeneratedResponse(
+                status: 200,
+                head: Array("HTTP/1.1 200 OK\r\n\(headers)".utf8),
+                body: Array(response.utf8)
+            )
+        }
     }
 }
