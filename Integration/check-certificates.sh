@@ -83,6 +83,7 @@ check_takeover() {
     local owner before orders name left=()
     before=$(certificate_of a one.test) orders=$(orders_placed)
     echo /authZ/ >"$WORK/front/hold"
+    expect "a name's report shows its certificate" matches "$("$APUS" certificates one.test --admin "unix:$WORK/a.sock")" 'in use'
     "$APUS" certificates renew one.test --admin "unix:$WORK/a.sock" >/dev/null
     wait_until 10 more_than "$orders" orders_placed || die "no node placed an order"
     owner=$(owner_of one.test a)

@@ -144,6 +144,20 @@ check_backends() {
     typed docs/https.md 'apus certificates '
 }
 
+check_domains() {
+    mkdir domains
+    cat >domains.yaml <<YAML
+node: {name: domains, state_directory: $PWD/domains}
+admin: {address: "unix:$PWD/domains.sock"}
+certificates: {acme_server: {url: "https://127.0.0.1:1/directory"}, on_demand: {ask: "http://127.0.0.1:1/allowed"}}
+listeners: {web: {address: "127.0.0.1:0", tls: {on_demand: true}, routes: [{respond: {status: 404}}]}}
+YAML
+    start domains apus run domains.yaml
+    wait_until 20 apus status --admin "unix:$PWD/domains.sock" || die "the node with on-demand certificates does not start"
+    typed docs/https.md 'apus certificates --state' "--admin unix:$PWD/domains.sock"
+    kill_group "$STARTED"
+}
+
 is_logged() {
     grep --quiet malformed_request /var/log/apus/access.log
 }
@@ -291,7 +305,7 @@ is_run_elsewhere() {
         # Packaging/check-install.sh
         'sudo apt install '* | 'sudo systemctl '* ) ;;
         # Integration/check-certificates.sh
-        'apus certificates renew '*) ;;
+        'apus certificates renew '* | 'apus certificates shop.example.com '*) ;;
         # Integration/check-container.sh
         'cd Packaging/container' | *Packaging/container/build.sh* | 'docker run '* | 'docker compose '* | 'kubectl '*) ;;
         # Integration/check-kubernetes.sh
@@ -337,6 +351,7 @@ check_tail
 check_rollouts
 start_site
 check_backends
+check_domains
 check_observing
 check_bans
 check_passwords

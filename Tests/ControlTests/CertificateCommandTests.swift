@@ -29,12 +29,13 @@ struct CertificateCommandTests {
         ),
     ]
 
-    @Test("one name is looked up among the configured and then the on-demand names, which the list only counts")
+    @Test("one name is looked up, and the list only counts on-demand names")
     func oneName() async throws {
         var sources = Fixtures.sources()
         sources.certificates = { Self.certificates }
         sources.onDemandCounts = { ["valid": 12, "failed": 1, "denied": 0] }
-        sources.onDemandCertificate = { name in
+        sources.certificate = { name in
+            if name == Self.certificates[0].domainName { return Self.certificates[0] }
             var report = CertificateReport()
             (report.domainName, report.onDemandState) = (name, "denied")
             return name == "shop.example" ? report : nil
@@ -57,6 +58,37 @@ struct CertificateCommandTests {
         }
         #expect(reports[0] == Self.certificates[0] && reports[1]?.onDemandState == "denied" && reports[2] == nil)
         #expect(lines.count == 5 && lines.last == "On demand: 12 valid, 1 failed")
+    }
+
+    @Test("the names in a state are fetched page by page", arguments: [0, 500, 1_001])
+    func paging(count: Int) async throws {
+        let names = (0..<count).map { "n\($0).example" }.sorted()
+        var sources = Fixtures.sources()
+        sources.onDemandCounts = { ["valid": 0, "failed": count] }
+        sources.onDemandNames = { state, after, limit in
+            names.filter { state == "failed" && $0 > after }.prefix(limit).map { name in
+                var report = CertificateReport()
+                report.domainName = name
+                return report
+            }
+        }
+        let lists = try await ServerHarness.withSocketPath { path in
+            try await ServerHarness.with(ServerHarness.admin(.unix(path), sources)) { endpoint in
+                try await ServerHarness.blocking { () -> [[String]?] in
+                    ["failed", "valid", "other"].map {
+                        try? AdminClient(of: endpoint).domains(in: $0).map(\.domainName)
+                    }
+                }
+            }
+        }
+        #expect(lists == [names, [], nil])
+    }
+
+    @Test("the table says whether a file is in use", arguments: [(60, "in use: /a.pem"), (-1, "expired: /a.pem")])
+    func file(seconds: Int, label: String) {
+        var report = CertificateReport()
+        (report.file, report.secondsUntilExpiry) = ("/a.pem", seconds)
+        #expect(ReportFormatter.certificates([report])[1].hasSuffix(label))
     }
 
     @Test("certificates are listed, and a renewal reaches the handler with its name")

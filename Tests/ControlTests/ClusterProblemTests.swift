@@ -57,14 +57,14 @@ struct ClusterProblemTests {
         )
         overview.members[0].state = .dead
         overview.report.certificates = [15, 2, 0].map {
-            CertificateInUse(presentedBy: "listener web", file: "", expiryUnixSeconds: $0 * 86_400)
+            CertificateInUse(presentedBy: "listener web", file: "/\($0).pem", expiryUnixSeconds: $0 * 86_400)
         }
         #expect(
             lines(overview) == [
-                "error: the certificate of listener web has expired",
+                "error: the certificate of listener web has expired: /0.pem",
                 "warning: lb-2 rejected \(TextSanitizer.sanitize("\u{1B}"))",
                 "warning: lb-1 is dead",
-                "warning: the certificate of listener web expires in 2d 0h",
+                "warning: the certificate of listener web expires in 2d 0h: /2.pem",
             ]
         )
     }

@@ -71,8 +71,13 @@ package struct AdminHandlers: Sendable {
 
     /// Returns the number of on-demand names in each state, or nil if `on_demand` is not configured.
     package var onDemandCounts: @Sendable () async -> [String: Int]? = { nil }
-    /// Returns the status of an on-demand name, or nil if nothing is stored about it.
-    package var onDemandCertificate: @Sendable (String) async -> CertificateReport? = { _ in nil }
+    /// Returns the certificate that visitors of a name get, or its order; nil if nothing is stored about the name.
+    package var certificate: @Sendable (String) async -> CertificateReport? = { _ in nil }
+    /// Returns why the last visit to an on-demand name started no order, if the node remembers it.
+    package var onDemandRejection: @Sendable (String) async -> String? = { _ in nil }
+    /// Returns the first on-demand names in a state that sort after a name.
+    package var onDemandNames: @Sendable (_ state: String, _ after: String, _ limit: Int) async -> [CertificateReport] =
+        { _, _, _ in [] }
 
     /// Returns the state of a pool's backends on this node, without counters; nil for an unknown pool.
     package var poolState: @Sendable (_ pool: String) async -> PoolReport? = { _ in nil }

@@ -35,6 +35,22 @@ struct DomainOrderTests {
         #expect(cluster.orders == [Self.name: 2] && cluster.questions == [Self.name: 4])
     }
 
+    @Test("a denial is reported for an hour, but applies only for 10 s")
+    func denialReport() {
+        var cluster = started(1)
+        for _ in 0..<2 {
+            cluster.visit("other.test", at: 0)
+            cluster.run(.seconds(5))
+            cluster.visit("other.test", at: 0)
+            cluster.run(.seconds(3_000))
+            cluster.deliver(0, .timer)
+            #expect(cluster.nodes[0].machine.rejectedNames["other.test"]?.reason.contains("denies") == true)
+        }
+        cluster.run(.seconds(1_000))
+        cluster.deliver(0, .timer)
+        #expect(cluster.questions == ["other.test": 2] && cluster.nodes[0].machine.rejectedNames.isEmpty)
+    }
+
     @Test("a member that joins during an order does not repeat it")
     func joiner() {
         var cluster = started()
@@ -235,6 +251,7 @@ struct DomainOrderTests {
         cluster.run(.milliseconds(900))
         #expect(cluster.questions.count == 100 && cluster.orders.count == 4)
         cluster.run(.seconds(3_700))
+        cluster.deliver(0, .timer)
         let machine = cluster.nodes[0].machine
         #expect(machine.counts[.valid] == 20 && cluster.nodes[0].held.isEmpty)
         #expect(machine.visits.isEmpty && machine.jobs.isEmpty && machine.rejectedNames.isEmpty)

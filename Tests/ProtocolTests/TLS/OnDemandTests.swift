@@ -73,6 +73,10 @@ private final class OnDemandSite: Sendable {
 
     func renew(_ name: String) throws -> Message { try self.post("/v1/certificates/\(name)/renew", "{}") }
 
+    func get(_ path: String) throws -> Message {
+        try Client(.unix("\(self.ca.directory.path)/admin")).exchange("GET \(path) HTTP/1.1\r\nHost: admin\r\n\r\n")
+    }
+
     func post(_ path: String, _ body: String) throws -> Message {
         let head = "POST \(path) HTTP/1.1\r\nHost: admin\r\nContent-Type: application/json\r\n"
         return try Client(.unix("\(self.ca.directory.path)/admin")).exchange(
@@ -128,6 +132,26 @@ struct OnDemandTests {
         let site = try OnDemandSite()
         try site.store("shop.example")
         try await site.run { node async throws in #expect(try await node.admin("/readyz").text.contains("1 valid")) }
+    }
+
+    @Test("reports show what visitors get and why a name has no certificate, and ask for none")
+    func reports() async throws {
+        let site = try OnDemandSite()
+        for name in ["shop.example", "hidden.own.example"] { try site.store(name) }
+        try await site.run(tls: "auto: [listed.example]") { node async throws in
+            func report(_ name: String) async throws -> String { try await node.admin("/v1/certificates/\(name)").text }
+            for (name, hasFile) in [("hidden.own", true), ("own", true), ("shop", false), ("listed", false)] {
+                let text = try await report("\(name).example")
+                #expect(text.contains("expires_seconds") && text.contains(#""file""#) == hasFile, "\(text)")
+            }
+            #expect(try await report("stranger.example").contains("no ACME certificate"))
+            _ = try OpenSSLClient.report(node.port, name: "stranger.example")
+            #expect(try await report("stranger.example").contains("the permission URL denies"))
+            let page = try site.get("/v1/domains?state=valid&after=hidden.own.example").text
+            #expect(page.contains("shop.example") && !page.contains("hidden"))
+            #expect(try !site.get("/v1/domains?state=failed").text.contains("example"))
+            #expect(site.questions == ["/ask?domain=stranger.example"])
+        }
     }
 
     @Test("explain notes which names would be ordered, and asks for none")

@@ -23,10 +23,22 @@ struct CertificatesCommand: ParsableCommand {
         @Flag(help: "Print the response as JSON.")
         var json = false
 
-        @Argument(help: "Show only this domain name, which may have an on-demand certificate.")
+        @Option(help: "List the on-demand names in this state, such as failed or overdue.")
+        var state: String?
+
+        @Argument(help: "Show only the certificate that visitors of this domain name get.")
         var name: String?
 
+        func validate() throws {
+            if state != nil, name != nil { throw ValidationError("Give either a name or --state.") }
+        }
+
         func run() throws {
+            if let state {
+                let reports: [CertificateReport] = try admin.withClient { try $0.domains(in: state) }
+                guard !json else { return Console.write(try ReportFormatter.json(ofDomains: reports)) }
+                return ReportFormatter.certificates(reports).forEach { Console.print($0) }
+            }
             let path: String = name.map(CertificatePath.encodedPath) ?? "/v1/certificates"
             guard !json else {
                 return Console.write(String(decoding: try admin.withClient { try $0.get(path) }, as: UTF8.self))

@@ -5,7 +5,7 @@ import TLS
 package final class CertificateSelector: Sendable {
     private let namesByCertificate: [[String]]
     private let keyTypesByCertificate: [CertificateKeyTypes]
-    private let serverNameIndex: ServerNameIndex
+    let serverNameIndex: ServerNameIndex
     /// A name index per key type; empty if all certificates have the same type.
     private let nameIndexByKeyType: [(kind: CertificateKeyTypes, names: ServerNameIndex)]
     /// The key types that the listener's TLS 1.2 cipher suites allow.

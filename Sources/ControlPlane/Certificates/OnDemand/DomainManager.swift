@@ -139,6 +139,17 @@ package actor DomainManager {
         DomainTable.normalize(name).flatMap(self.machine.status)
     }
 
+    /// Returns the first names in a phase that sort after `name`.
+    package func names(in phase: DomainPhase, after name: String, limit: Int) -> [String] {
+        let names: [String] = self.machine.schedules.compactMap { $1.phase == phase && $0 > name ? $0 : nil }
+        return Array(names.sorted().prefix(limit))
+    }
+
+    /// Returns why a name's last visit to this node started no order, if that was recent.
+    package func rejectionReason(of name: String) -> String? {
+        self.machine.rejectedNames[DomainTable.canonical(name)]?.reason
+    }
+
     /// Asks the permission URL and has a member order a certificate; returns nil if the name is not on demand.
     package func renew(_ text: String) async -> DomainVisitResult? {
         guard self.machine.settings != nil, let name = DomainTable.normalize(text), self.isOnDemand(name) else {

@@ -185,6 +185,9 @@ extension DomainStateMachine {
         guard let settings, record.retainedUntil != nil else { return nil }
         let order: ACMEOrderState = record.state.order
         let phase: DomainPhase = phase(of: record)
+        let rejection: String? = record.validCertificate(at: time) == nil ? rejectedNames[name]?.reason : nil
+        let errors: [String] = [order.error, rejection].compactMap(\.self)
+        let error: String? = errors.isEmpty ? nil : errors.joined(separator: "; at the last visit, ")
         let status: CertificateStatus = CertificateStatus(
             name: name,
             issuer: record.certificate?.issuer,
@@ -192,7 +195,7 @@ extension DomainStateMachine {
             nextOrderAt: (renewalTime(of: record) ?? order.retryAt).map { max($0, time) },
             orderingMember: order.owner.flatMap { $0 == localName || otherMembers.contains($0) ? $0 : nil },
             failures: order.failures,
-            error: order.error ?? (phase == .valid || phase == .denied ? nil : orderError),
+            error: error ?? (phase == .valid || phase == .denied ? nil : orderError),
             challengeType: (order.challengeTypes(among: settings.challenges, renewing: record.certificate).first
                 ?? .http).rawValue
         )

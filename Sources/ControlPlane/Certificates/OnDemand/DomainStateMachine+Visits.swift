@@ -18,8 +18,10 @@ extension DomainStateMachine {
         var isForced: Bool
     }
 
-    /// How long a denial or a missing result is remembered.
+    /// How long a denial or a missing result applies to further visits.
     private static let rejectionLifetime: Duration = .seconds(10)
+    /// How long reports show it.
+    private static let rejectionRetention: Duration = .seconds(3_600)
     private static let requestInterval: Duration = .seconds(5)
     private static let sweepInterval: Duration = .seconds(1)
 
@@ -34,7 +36,8 @@ extension DomainStateMachine {
             case .queued, .asking: return
             }
         } else if !isForced {
-            guard visits.count < limits.visits, !rejectedNames.contains(name),
+            let isRejected: Bool = rejectedNames[name].map { now < $0.at + Self.rejectionLifetime } ?? false
+            guard visits.count < limits.visits, !isRejected,
                 needsFirstOrder(table.record(of: name, at: time))
             else { return effects.append(.release(name)) }
         }
@@ -128,15 +131,21 @@ extension DomainStateMachine {
     }
 
     private mutating func reject(_ name: String, _ result: DomainVisitResult) {
-        if rejectedNames.insert(name).inserted { rejectionExpiries.append((name, now + Self.rejectionLifetime)) }
+        switch result {
+        case .denied(let reason), .unavailable(let reason): rejectedNames[name] = (reason, now)
+        case .done: break
+        }
+        rejectionQueue.append((name, now))
         expireRejections()
         finishVisit(name, result)
     }
 
     private mutating func expireRejections() {
-        while let oldest = rejectionExpiries.first, oldest.at <= now || rejectionExpiries.count > limits.rejections {
-            rejectedNames.remove(oldest.name)
-            rejectionExpiries.removeFirst()
+        while let oldest = rejectionQueue.first,
+            oldest.at + Self.rejectionRetention <= now || rejectionQueue.count > limits.rejections
+        {
+            if rejectedNames[oldest.name]?.at == oldest.at { rejectedNames[oldest.name] = nil }
+            rejectionQueue.removeFirst()
         }
     }
 
@@ -144,7 +153,7 @@ extension DomainStateMachine {
 
     private mutating func requestOrder(_ name: String) {
         // An application may order ahead just after a denial.
-        rejectedNames.remove(name)
+        rejectedNames[name] = nil
         let record: DomainRecord = table.record(of: name, at: time)
         finishVisitIfSettled(record)
         var members: [String] = OwnerRanking.sorted(

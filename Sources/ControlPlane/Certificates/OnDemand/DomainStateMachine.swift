@@ -162,9 +162,10 @@ struct DomainStateMachine: Sendable {
     var visitQueue: Deque<String> = []
     var permissionRequestCount: Int = 0
     var nextVisitSweepAt: Duration = .zero
-    /// The recent denials and missing results.
-    var rejectedNames: Set<String> = []
-    var rejectionExpiries: Deque<(name: String, at: Duration)> = []
+    /// The latest denial or missing result of each name that was rejected recently.
+    var rejectedNames: [String: (reason: String, at: Duration)] = [:]
+    /// The recent rejections, the oldest first; some have been superseded.
+    var rejectionQueue: Deque<(name: String, at: Duration)> = []
 
     var jobs: [String: Job] = [:]
     var firstOrderQueue: Heap<Entry> = []

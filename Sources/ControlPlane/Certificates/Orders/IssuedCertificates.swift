@@ -202,8 +202,14 @@ extension TLSIdentity {
         self.init(name: certificate.name, chain: Array(certificate.chain.utf8), key: Array(certificate.key.utf8))
     }
 
+    /// The space-separated names of the order; nil unless Apus has obtained the certificate itself.
+    var orderedNames: String? {
+        let (name, prefix): (String, String) = (self.files.certificatePath, "auto:")
+        return name.hasPrefix(prefix) ? String(name.dropFirst(prefix.count)) : nil
+    }
+
     /// Whether this is a self-signed certificate that stands in for a missing one.
-    var isPlaceholder: Bool { self.files.certificatePath == "auto:\(IssuedCertificates.placeholderName)" }
+    var isPlaceholder: Bool { self.orderedNames == IssuedCertificates.placeholderName }
 
     /// The chain and the key in DER.
     var encoded: (chain: [[UInt8]], key: [UInt8]) {

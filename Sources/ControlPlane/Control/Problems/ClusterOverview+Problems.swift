@@ -116,10 +116,11 @@ extension ClusterOverview {
         let remaining: Double = Double(certificate.expiryUnixSeconds) - snapshotUnixSeconds
         let state: String =
             remaining > 0 ? "expires in \(ReportFormatter.formatDuration(seconds: remaining))" : "has expired"
+        let file: String = certificate.file.isEmpty ? "" : ": \(certificate.file)"
         return ClusterProblem(
             remaining > 0 ? .warning : .error,
             .certificate,
-            ["the ", Part("certificate", subject: "certificates"), " of \(certificate.presentedBy) \(state)"]
+            ["the ", Part("certificate", subject: "certificates"), " of \(certificate.presentedBy) \(state)\(file)"]
         )
     }
 }

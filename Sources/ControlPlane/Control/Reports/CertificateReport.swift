@@ -19,6 +19,8 @@ package struct CertificateReport: Sendable, Equatable, JSONFieldCodable {
     package var challengeType: String?
     /// The state of an on-demand name, such as `valid` or `denied`; nil for a configured name.
     package var onDemandState: String?
+    /// The file or other source of the certificate, if visitors get one that was not ordered.
+    package var file: String?
 
     package init() {}
 
@@ -52,7 +54,17 @@ package struct CertificateReport: Sendable, Equatable, JSONFieldCodable {
         try json.nullableField("error", &lastError)
         try json.optionalField("proof", &challengeType)
         try json.optionalField("state", &onDemandState)
+        try json.optionalField("file", &file)
     }
+}
+
+/// The body of `/v1/domains`.
+struct DomainsDocument: Codable, Sendable {
+    var certificates: [CertificateReport]
+    /// The value of `after` for the next page, if there is one.
+    var next: String?
+
+    private enum CodingKeys: String, CodingKey { case certificates, next }
 }
 
 /// The body of `/v1/certificates`.

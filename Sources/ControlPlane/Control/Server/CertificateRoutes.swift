@@ -30,8 +30,26 @@ enum RenewalPath {
     }
 }
 
+extension AdminClient {
+    /// Fetches all pages of the on-demand names in a state.
+    package func domains(in state: String) throws(AdminClientError) -> [CertificateReport] {
+        let path: String = "\(CertificateRoutes.domainsPath)?state=\(AdminPathSegment.encoded(state))&after="
+        var reports: [CertificateReport] = []
+        var next: String? = ""
+        while let after = next {
+            let page: DomainsDocument = try read(DomainsDocument.self, at: path + AdminPathSegment.encoded(after))
+            reports += page.certificates
+            next = page.next
+        }
+        return reports
+    }
+}
+
 /// The routes that report and renew certificates.
 enum CertificateRoutes {
+    static let domainsPath: String = "/v1/domains"
+    private static let pageSize: Int = 500
+
     /// `GET /v1/certificates`.
     static func list(_ handlers: AdminHandlers) async throws -> ControlResponse {
         try .json(
@@ -48,14 +66,30 @@ enum CertificateRoutes {
         else {
             throw ControlServerRouter.Rejection.noSuchPath(request.path)
         }
-        let configured: CertificateReport? = await handlers.certificates().first {
-            $0.domainName == name || $0.domainName.split(separator: " ").contains(Substring(name))
+        if let report = await handlers.certificate(name) { return try .json(report) }
+        let reason: String? = await handlers.onDemandRejection(name).map { "\(name) has no certificate: \($0)" }
+        throw ControlServerRouter.Rejection(
+            .notFound,
+            reason ?? "no ACME certificate is managed for \(name.prefix(253))"
+        )
+    }
+
+    /// `GET /v1/domains`.
+    static func domains(_ request: ControlRequest, _ handlers: AdminHandlers) async throws -> ControlResponse {
+        let query: AdminQueryParameters = try AdminQueryParameters(request.query, keys: ["state", "after"])
+        guard let states = await handlers.onDemandCounts()?.keys.sorted() else {
+            throw ControlServerRouter.Rejection(.notFound, "certificates.on_demand is not configured")
         }
-        if let configured { return try .json(configured) }
-        guard let report = await handlers.onDemandCertificate(name) else {
-            throw ControlServerRouter.Rejection(.notFound, "no ACME certificate is managed for \(name.prefix(253))")
+        guard let state = query["state"], states.contains(state) else {
+            throw ControlServerRouter.Rejection(
+                .badRequest,
+                "the state must be one of \(states.joined(separator: ", "))"
+            )
         }
-        return try .json(report)
+        let found: [CertificateReport] = await handlers.onDemandNames(state, query["after"] ?? "", pageSize)
+        return try .json(
+            DomainsDocument(certificates: found, next: found.count == pageSize ? found.last?.domainName : nil)
+        )
     }
 
     /// `POST /v1/certificates/{name}/renew`.

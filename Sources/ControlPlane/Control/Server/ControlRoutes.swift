@@ -39,6 +39,9 @@ enum ControlRoutes {
             .init(method: .GET, path: .certificate, accessLevel: .report) {
                 try await CertificateRoutes.status($0, handlers)
             },
+            .init(method: .GET, path: .exactly(CertificateRoutes.domainsPath), accessLevel: .clientData) {
+                try await CertificateRoutes.domains($0, handlers)
+            },
         ]
         let probes = probeRoutes(handlers) { _ in try nodeReadinessResponse(handlers) }
         let explain = handlers.explainRequest.map(RequestDryRunAdminRoute.routes) ?? []

@@ -14,6 +14,11 @@ extension ReportFormatter {
         return used.isEmpty ? "no names" : used.map { "\($0.value) \($0.key)" }.joined(separator: ", ")
     }
 
+    /// Formats the output of `apus certificates --state STATE --json`.
+    package static func json(ofDomains certificates: [CertificateReport]) throws -> String {
+        String(decoding: try JSONDocumentCodec.encode(DomainsDocument(certificates: certificates)), as: UTF8.self)
+    }
+
     /// Formats a table of certificates.
     package static func certificates(_ certificates: [CertificateReport]) -> [String] {
         var table = TextTable([
@@ -35,6 +40,8 @@ extension ReportFormatter {
     }
 
     private static func orderStateLabel(of certificate: CertificateReport) -> String {
+        let inUse: String = certificate.secondsUntilExpiry ?? 0 < 0 ? "expired" : "in use"
+        if let file = certificate.file { return "\(inUse): \(file)" }
         if let member = certificate.orderingMember { return "\(member) is ordering it" }
         if certificate.onDemandState == "denied" { return "in use until it expires; its renewal is denied" }
         if let error = certificate.lastError {
@@ -43,6 +50,6 @@ extension ReportFormatter {
                 "failed \(certificate.failedAttemptCount == 1 ? "once" : "\(certificate.failedAttemptCount) times"): \(error)"
         }
         if let state = certificate.onDemandState, state != "valid" { return state }
-        return certificate.issuer == nil ? "pending" : "in use"
+        return certificate.issuer == nil ? "pending" : inUse
     }
 }

@@ -17,7 +17,7 @@ struct DomainService: Service {
         var overdueProblem: String? {
             guard let count = self.counts?[DomainPhase.overdue.rawValue], count > 0 else { return nil }
             let subject: String = count == 1 ? "an on-demand certificate" : "\(count) on-demand certificates"
-            return "has \(subject) past nine tenths of the lifetime; the members' logs name failed orders"
+            return "has \(subject) past nine tenths of the lifetime; see apus certificates --state overdue"
         }
     }
 
@@ -55,6 +55,7 @@ struct DomainService: Service {
     let manager: DomainManager
     let replicator: SharedTableReplicator
     private let readiness: NodeReadiness
+    private let proxy: ProxyServer
 
     init(
         _ configured: CertificateManager,
@@ -67,6 +68,7 @@ struct DomainService: Service {
         let transport: Transport = Transport(rpc: context.rpc, replica: replicator.replica)
         let manager: DomainManager = DomainManager(store, sharing: configured, over: transport)
         (self.manager, self.replicator, self.readiness) = (manager, replicator, readiness)
+        self.proxy = proxy
         replicator.setLookupHandler { SharedTablePage(manager.records(at: $0)) }
         context.rpc.registerHandler(for: Self.topic) { (request: DomainOrderRequest) in
             OrderResponse(isAccepted: manager.respond(to: request))
@@ -94,15 +96,46 @@ struct DomainService: Service {
         self.readiness.onDemand.withLockedValue { $0.counts = counts }
     }
 
-    /// Adds the reports on on-demand names, and lets the renewal command reach them.
+    /// Reports the certificate that visitors of a name get, or else the order that they wait for.
+    private func report(for name: String, configured: [CertificateReport]) async -> CertificateReport? {
+        switch PresentedCertificate(for: name, on: self.proxy.tlsListeners.map(\.tls)) {
+        case .supplied(let file, let issuer, let notAfter)?:
+            var report: CertificateReport = CertificateReport()
+            (report.domainName, report.file, report.issuer) = (name, file, issuer)
+            report.secondsUntilExpiry = notAfter - Int(WallClock.unixMilliseconds / 1_000)
+            return report
+        case .ordered(let names)?:
+            if let report = configured.first(where: { $0.domainName == names }) { return report }
+        case nil: break
+        }
+        let listed: CertificateReport? = configured.first {
+            $0.domainName == name || $0.domainName.split(separator: " ").contains(name[...])
+        }
+        if let listed { return listed }
+        guard let found = await self.manager.status(of: name) else { return nil }
+        var report: CertificateReport = CertificateReport(found.status)
+        report.onDemandState = found.phase.rawValue
+        return report
+    }
+
+    /// Adds the reports on single and on-demand names, and lets the renewal command reach the latter.
     func extendAdminHandlers(_ handlers: AdminHandlers) -> AdminHandlers {
         var extended: AdminHandlers = handlers
         extended.onDemandCounts = { await self.manager.counts }
-        extended.onDemandCertificate = { name in
-            guard let found = await self.manager.status(of: name) else { return nil }
-            var report: CertificateReport = CertificateReport(found.status)
-            report.onDemandState = found.phase.rawValue
-            return report
+        extended.certificate = { await self.report(for: $0, configured: handlers.certificates()) }
+        extended.onDemandRejection = { await self.manager.rejectionReason(of: $0) }
+        extended.onDemandNames = { state, after, limit in
+            guard let phase = DomainPhase(rawValue: state) else { return [] }
+            let configured: [CertificateReport] = await handlers.certificates()
+            var reports: [CertificateReport] = []
+            for name in await self.manager.names(in: phase, after: after, limit: limit) {
+                // Paging goes by these names, so each keeps its row, even if it has just been forgotten.
+                var report: CertificateReport =
+                    await self.report(for: name, configured: configured) ?? CertificateReport()
+                report.domainName = name
+                reports.append(report)
+            }
+            return reports
         }
         extended.renewCertificate = { name in
             let outcome: AdminCommandOutcome = await handlers.renewCertificate(name)
