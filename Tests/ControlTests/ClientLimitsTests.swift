@@ -43,7 +43,7 @@ struct ClientLimitsTests {
             maxBodySize: 10
         )
         try ControlConnectionHandler(limits: limits) { _, eventLoop in
-            eventLoop.makeSucceededFuture(.text("yes", contentType: "text/plain"))
+            eventLoop.makeSucceededFuture(.text(ByteBuffer(string: "yes"), contentType: "text/plain"))
         }.configurePipeline(channel)
         try channel.connect(to: .init(ipAddress: "127.0.0.1", port: 1)).wait()
         return channel
@@ -54,7 +54,7 @@ struct ClientLimitsTests {
         // Exceeds both socket buffers. Filling them with small responses takes minutes on a busy machine.
         let text = String(repeating: "a", count: 32 << 20)
         let long = ControlServerRouter.Entry(method: .GET, path: .exactly("/long"), accessLevel: .report) { _ in
-            .text(text, contentType: "text/plain")
+            .text(ByteBuffer(string: text), contentType: "text/plain")
         }
         let request = "GET /long HTTP/1.1\r\nHost: a\r\n\r\n"
         let code = try await self.sendUntilClosed("", request, count: 10_000, to: self.singleConnectionServer([long]))
@@ -172,10 +172,10 @@ struct ClientLimitsTests {
             begin.yield()
             for await _ in released { break }
             isDone.store(true, ordering: .releasing)
-            return .text("slow", contentType: "text/plain")
+            return .text(ByteBuffer(string: "slow"), contentType: "text/plain")
         }
         let quick = ControlServerRouter.Entry(method: .GET, path: .exactly("/quick"), accessLevel: .report) { _ in
-            .text(isDone.load(ordering: .acquiring) ? "after" : "before", contentType: "text/plain")
+            .text(ByteBuffer(string: isDone.load(ordering: .acquiring) ? "after" : "before"), contentType: "text/plain")
         }
         try await ServerHarness.with(singleConnectionServer([slow, quick])) { endpoint in
             async let first = ServerHarness.exchange(

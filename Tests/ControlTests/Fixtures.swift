@@ -99,7 +99,7 @@ enum Fixtures {
             forgetMember: forgetMember,
             checkConnectivity: checkMembers,
             reload: reload,
-            metrics: { [.init(name: "apus_x", help: "X.", kind: .gauge, samples: [.init(.integer(1))])] },
+            metrics: { MetricFamily.makeFamilies([.gauge("apus_x", "X.") { $0 }], [([], 1)]) },
             readiness: { readiness },
             hostReadiness: {
                 HostReadinessReport(instance: "lb-1", instanceReadiness: readiness, siblingReadiness: siblings)

@@ -1,3 +1,4 @@
+import NIOCore
 import TestTraits
 import Testing
 
@@ -25,13 +26,9 @@ struct ProcessMetricsTests {
 
     @Test("memory, CPU time, descriptors and start time are reported")
     func ownProcess() throws {
-        let families = ProcessMetrics.read()
+        let lines = String(buffer: PrometheusTextEncoder.render(ProcessMetrics.read())).split(separator: "\n")
         func value(_ name: String) throws -> Double {
-            switch try #require(families.first { $0.name == name }?.samples.first?.value) {
-            case .integer(let value): Double(value)
-            case .real(let value): value
-            case .histogram, .summary: .nan
-            }
+            try #require(lines.first { $0.hasPrefix(name) }?.split(separator: " ").last.flatMap { Double($0) })
         }
         #expect(try value("apus_process_resident_memory_bytes") > 1_000_000)
         #expect(try value("apus_process_cpu_seconds_total") >= 0)

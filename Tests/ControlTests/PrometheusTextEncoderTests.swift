@@ -1,3 +1,4 @@
+import NIOCore
 import Statistics
 import TestTraits
 import Testing
@@ -6,23 +7,23 @@ import Testing
 
 @Suite("Prometheus text", .sockets)
 struct PrometheusTextEncoderTests {
+    private func render<Record>(_ metric: MetricDefinition<Record>, _ records: [([MetricLabel], Record)]) -> String {
+        String(buffer: PrometheusTextEncoder.render(MetricFamily.makeFamilies([metric], records)))
+    }
+
     @Test("a family has its help, its type and a line for each sample")
     func family() {
-        let family = MetricFamily(
-            name: "apus_requests_total",
-            help: "Requests.",
-            kind: .counter,
-            samples: [
-                .init([.init("pool", "api"), .init("code", "200")], .integer(7)),
-                .init([.init("pool", "web")], .real(0.5)),
-            ]
+        let text = render(
+            .counter("apus_requests_total", "Requests.", by: "code") { $0 },
+            [([.init("pool", "api"), .init("zone", "a")], ["503": 1, "200": 7]), ([], ["404": -2])]
         )
         #expect(
-            PrometheusTextEncoder.render([family]) == """
+            text == """
                 # HELP apus_requests_total Requests.
                 # TYPE apus_requests_total counter
-                apus_requests_total{pool="api",code="200"} 7
-                apus_requests_total{pool="web"} 0.5
+                apus_requests_total{pool="api",zone="a",code="200"} 7
+                apus_requests_total{pool="api",zone="a",code="503"} 1
+                apus_requests_total{code="404"} -2
 
                 """
         )
@@ -30,33 +31,26 @@ struct PrometheusTextEncoderTests {
 
     @Test("quotes, backslashes and line feeds are escaped in labels and help")
     func escaping() {
-        let family = MetricFamily(
-            name: "apus_x",
-            help: "one\\two\nthree \"four\"",
-            kind: .gauge,
-            samples: [.init([.init("backend", "a\"b\\c\nd\r\ne}")], .integer(1))]
-        )
         #expect(
-            PrometheusTextEncoder.render([family])
+            render(.gauge("apus_x", "one\\two\nthree \"four\"") { $0 }, [([.init("backend", "a\"b\\c\nd\r\né}")], 1)])
                 == "# HELP apus_x one\\\\two\\nthree \"four\"\n# TYPE apus_x gauge\n"
-                + "apus_x{backend=\"a\\\"b\\\\c\\nd\r\\ne}\"} 1\n"
+                + "apus_x{backend=\"a\\\"b\\\\c\\nd\r\\né}\"} 1\n"
         )
     }
 
-    @Test("histogram buckets are cumulative and end with +Inf")
+    @Test("histogram buckets are cumulative, have their own bounds and end with +Inf")
     func histogram() {
-        let family = MetricFamily(
-            name: "apus_seconds",
-            help: "Time.",
-            kind: .histogram,
-            samples: [
-                .init([.init("pool", "a")], .histogram(.init(bounds: [0.005, 1], counts: [3, 2, 1], sum: 4.25)))
-            ]
+        let text = render(
+            .histogram("apus_seconds", "Time.") { $0 },
+            [([], Histogram()), ([.init("pool", "a")], Histogram(bounds: [0.005, 1], counts: [3, 2, 1], sum: 4.25))]
         )
         #expect(
-            PrometheusTextEncoder.render([family]) == """
+            text == """
                 # HELP apus_seconds Time.
                 # TYPE apus_seconds histogram
+                apus_seconds_bucket{le="+Inf"} 0
+                apus_seconds_sum 0
+                apus_seconds_count 0
                 apus_seconds_bucket{pool="a",le="0.005"} 3
                 apus_seconds_bucket{pool="a",le="1"} 5
                 apus_seconds_bucket{pool="a",le="+Inf"} 6
@@ -74,12 +68,11 @@ struct PrometheusTextEncoderTests {
         ]
     )
     func specialValues(value: Double, text: String) {
-        let family = MetricFamily(name: "x", help: "h", kind: .gauge, samples: [.init(.real(value))])
-        #expect(PrometheusTextEncoder.render([family]) == "# HELP x h\n# TYPE x gauge\nx \(text)\n")
+        #expect(render(.doubleGauge("x", "h") { $0 }, [([], value)]) == "# HELP x h\n# TYPE x gauge\nx \(text)\n")
     }
 
     @Test("a family without samples is left out")
     func empty() {
-        #expect(PrometheusTextEncoder.render([.init(name: "x", help: "h", kind: .gauge, samples: [])]).isEmpty)
+        #expect(render(.gauge("x", "h") { _ in nil }, [([], 1)]).isEmpty)
     }
 }

@@ -35,44 +35,62 @@ extension NodeMetricCatalog {
         ) { $0.lastSuccessUnixSeconds },
     ]
 
-    private static let backendCounterMetrics: [MetricDefinition<BackendReport.CumulativeCounters>] = [
-        .counter("apus_backend_requests_total", "Requests sent, including retries.") { $0.requests },
-        .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") { $0.failures },
+    /// The counters of a backend, or of all former ones.
+    private struct Counters {
+        let counts: BackendReport.CumulativeCounters
+        let omitsZeros: Bool
+
+        func sample(_ count: Int) -> Int? { count == 0 && self.omitsZeros ? nil : count }
+    }
+
+    private static let backendCounterMetrics: [MetricDefinition<Counters>] = [
+        .counter("apus_backend_requests_total", "Requests sent, including retries.") { $0.sample($0.counts.requests) },
+        .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") {
+            $0.sample($0.counts.failures)
+        },
         .counter("apus_backend_responses_total", "Responses received, by status class.", by: "code") {
+            var counts: [String: Int] = $0.counts.responses.byClass
             // The 5xx counter starts at 0, since `rate()` would otherwise miss the first burst.
-            $0.responses.byClass.merging(["5xx": 0], uniquingKeysWith: +)
+            counts["5xx", default: 0] += 0
+            return counts
         },
         .summary("apus_backend_response_seconds", "Time from sending a request to its response head.") {
-            ($0.responses.seconds, $0.responses.total)
+            ($0.counts.responses.seconds, $0.counts.responses.total)
         },
-        .counter("apus_backend_connects_total", "Connections opened.") { $0.connects },
+        .counter("apus_backend_connects_total", "Connections opened.") { $0.sample($0.counts.connects) },
         .counter("apus_backend_connect_failures_total", "Failed connection attempts to the backend.") {
-            $0.connectFailures
+            $0.sample($0.counts.connectFailures)
         },
-        .counter("apus_backend_retries_total", "Requests retried after failing on this backend.") { $0.retries },
-        .counter("apus_backend_ejections_total", "Ejections by passive health checks.") { $0.ejections },
-        .counter("apus_backend_check_successes_total", "Health checks that succeeded.") { $0.healthCheckSuccesses },
-        .counter("apus_backend_check_failures_total", "Failed health checks.") { $0.healthCheckFailures },
+        .counter("apus_backend_retries_total", "Requests retried after failing on this backend.") {
+            $0.sample($0.counts.retries)
+        },
+        .counter("apus_backend_ejections_total", "Ejections by passive health checks.") {
+            $0.sample($0.counts.ejections)
+        },
+        .counter("apus_backend_check_successes_total", "Health checks that succeeded.") {
+            $0.sample($0.counts.healthCheckSuccesses)
+        },
+        .counter("apus_backend_check_failures_total", "Failed health checks.") {
+            $0.sample($0.counts.healthCheckFailures)
+        },
     ]
 
     /// Returns the per-backend counters.
     ///
     /// A backend's series end with its removal. Moving its totals to another series would make `rate()` count them again.
     private static func backendCounterFamilies(_ pools: [PoolReport]) -> [MetricFamily] {
-        let former = PoolReport.removedBackendsLabel
-        var records: [([Label], BackendReport.CumulativeCounters)] = []
+        var records: [([Label], Counters)] = []
         for pool in pools {
+            func add(_ name: String, _ counters: Counters) {
+                records.append(([Label("pool", pool.name), Label("backend", name)], counters))
+            }
             for backend in pool.backends where !backend.isRemoved {
-                records.append(([Label("pool", pool.name), Label("backend", backend.name)], backend.counts))
+                add(backend.name, Counters(counts: backend.counts, omitsZeros: false))
             }
             if pool.countsAfterRemoval != BackendReport.CumulativeCounters() {
-                records.append(([Label("pool", pool.name), Label("backend", former)], pool.countsAfterRemoval))
+                add(PoolReport.removedBackendsLabel, Counters(counts: pool.countsAfterRemoval, omitsZeros: true))
             }
         }
-        return MetricFamily.makeFamilies(self.backendCounterMetrics, records).map { family in
-            var family = family
-            family.samples.removeAll { $0.value == .integer(0) && $0.labels.last?.value == former }
-            return family
-        }
+        return MetricFamily.makeFamilies(self.backendCounterMetrics, records)
     }
 }

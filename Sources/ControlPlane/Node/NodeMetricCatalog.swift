@@ -9,7 +9,7 @@ import Statistics
 
 /// Defines the name, help text and value of every metric except the process metrics.
 enum NodeMetricCatalog {
-    typealias Label = MetricSample.Label
+    typealias Label = MetricLabel
 
     /// Returns the metric families in a fixed order.
     ///

@@ -1,19 +1,12 @@
-package import Statistics
+import Base
+import Statistics
 
-/// A Prometheus metric family.
-package struct MetricFamily: Sendable, Equatable {
-    /// The full name, including the `apus_` prefix and the unit.
-    ///
-    /// Counter names end in `_total`.
-    package var name: String
-    /// The one-sentence HELP text.
-    package var help: String
-    package var kind: Kind
-    /// The samples; no two with the same labels.
-    package var samples: [MetricSample]
-
+/// The samples of one metric, as lines of Prometheus text.
+///
+/// Thousands of backends have many lines each, so a sample is written as bytes and never becomes an object.
+package struct MetricFamily: Sendable {
     /// The Prometheus metric type.
-    package enum Kind: String, Sendable, Equatable {
+    enum Kind: String, Sendable {
         /// Increases monotonically from 0 at process start.
         case counter
         /// A metric whose value can increase and decrease.
@@ -23,150 +16,93 @@ package struct MetricFamily: Sendable, Equatable {
         case summary
     }
 
-    package init(name: String, help: String, kind: Kind, samples: [MetricSample]) {
-        self.name = name
-        self.help = help
-        self.kind = kind
-        self.samples = samples
+    /// The full name, including the `apus_` prefix and the unit.
+    let name: String
+    /// The one-sentence HELP text.
+    let help: String
+    let kind: Kind
+    /// The lines of the samples; no two have the same name and labels.
+    private(set) var lines: [UInt8] = []
+    /// The `le` labels of the last histogram's bounds, which the next one usually shares.
+    private var buckets: (bounds: [Double], labels: [MetricLabels]) = ([], [])
+
+    init(name: String, help: String, kind: Kind) { (self.name, self.help, self.kind) = (name, help, kind) }
+
+    mutating func add(_ value: Int, _ labels: MetricLabels, _ extra: MetricLabels = MetricLabels()) {
+        addLine(suffix: "", labels, extra, value: value.description)
+    }
+
+    mutating func add(_ value: Double, _ labels: MetricLabels) {
+        addLine(suffix: "", labels, value: PrometheusTextEncoder.format(value))
+    }
+
+    mutating func add(sum: Double, count: Int, _ labels: MetricLabels) {
+        addLine(suffix: "_sum", labels, value: PrometheusTextEncoder.format(sum))
+        addLine(suffix: "_count", labels, value: count.description)
+    }
+
+    mutating func add(_ histogram: Histogram, _ labels: MetricLabels) {
+        if buckets.labels.isEmpty || buckets.bounds != histogram.bounds {
+            buckets.bounds = histogram.bounds
+            buckets.labels = (histogram.bounds + [.infinity]).map {
+                MetricLabels([MetricLabel("le", PrometheusTextEncoder.format($0))])
+            }
+        }
+        var cumulative: Int = 0
+        for (bucket, count) in zip(buckets.labels, histogram.counts) {
+            cumulative += count
+            addLine(suffix: "_bucket", labels, bucket, value: cumulative.description)
+        }
+        add(sum: histogram.sum, count: cumulative, labels)
+    }
+
+    private mutating func addLine(
+        suffix: String,
+        _ labels: MetricLabels,
+        _ extra: MetricLabels = MetricLabels(),
+        value: String
+    ) {
+        lines.append(utf8: name)
+        if !suffix.isEmpty { lines.append(utf8: suffix) }
+        if !labels.text.isEmpty || !extra.text.isEmpty {
+            let start: Int = lines.count
+            lines.append(contentsOf: labels.text)
+            if !extra.text.isEmpty { lines.append(contentsOf: extra.text) }
+            // The first label's comma becomes the brace.
+            lines[start] = UInt8(ascii: "{")
+            lines.append(UInt8(ascii: "}"))
+        }
+        lines.append(UInt8(ascii: " "))
+        lines.append(utf8: value)
+        lines.append(UInt8(ascii: "\n"))
     }
 }
 
-/// A metric definition that derives its samples from records, such as pool reports.
-package struct MetricDefinition<Record>: Sendable {
-    private let name: String
-    private let help: String
-    private let kind: MetricFamily.Kind
-    private let samples: @Sendable (Record) -> [MetricSample]
+/// A label, such as `pool="api"`.
+package struct MetricLabel: Sendable {
+    /// The label's name: letters, digits and underscores.
+    let name: String
+    /// The label's value: any text.
+    let value: String
 
-    /// Defines a counter metric.
-    ///
-    /// A record for which `value` returns nil produces no sample.
-    package static func counter(
-        _ name: String,
-        _ help: String,
-        _ value: @escaping @Sendable (Record) -> Int?
-    ) -> MetricDefinition {
-        MetricDefinition(name: name, help: help, kind: .counter) {
-            value($0).map { [MetricSample(.integer($0))] } ?? []
-        }
-    }
-
-    /// Defines a counter with one sample for each value of an additional label.
-    package static func counter(
-        _ name: String,
-        _ help: String,
-        by label: String,
-        _ values: @escaping @Sendable (Record) -> [String: Int]
-    ) -> MetricDefinition {
-        MetricDefinition(name: name, help: help, kind: .counter) { record in
-            values(record).sorted { $0.key < $1.key }.map { MetricSample([.init(label, $0)], .integer($1)) }
-        }
-    }
-
-    package static func gauge(
-        _ name: String,
-        _ help: String,
-        _ value: @escaping @Sendable (Record) -> Int?
-    ) -> MetricDefinition {
-        let metric = counter(name, help, value)
-        return MetricDefinition(name: name, help: help, kind: .gauge, samples: metric.samples)
-    }
-
-    package static func gauge(
-        _ name: String,
-        _ help: String,
-        by label: String,
-        _ values: @escaping @Sendable (Record) -> [String: Int]
-    ) -> MetricDefinition {
-        let metric = counter(name, help, by: label, values)
-        return MetricDefinition(name: name, help: help, kind: .gauge, samples: metric.samples)
-    }
-
-    /// Defines a floating-point gauge.
-    package static func doubleGauge(
-        _ name: String,
-        _ help: String,
-        _ value: @escaping @Sendable (Record) -> Double?
-    ) -> MetricDefinition {
-        MetricDefinition(name: name, help: help, kind: .gauge) { value($0).map { [MetricSample(.real($0))] } ?? [] }
-    }
-
-    package static func histogram(
-        _ name: String,
-        _ help: String,
-        _ value: @escaping @Sendable (Record) -> Histogram?
-    ) -> MetricDefinition {
-        MetricDefinition(name: name, help: help, kind: .histogram) {
-            value($0).map { [MetricSample(.histogram($0))] } ?? []
-        }
-    }
-
-    /// Defines a summary, which has no sample before its first observation.
-    package static func summary(
-        _ name: String,
-        _ help: String,
-        _ value: @escaping @Sendable (Record) -> (sum: Double, count: Int)
-    ) -> MetricDefinition {
-        MetricDefinition(name: name, help: help, kind: .summary) { record in
-            let (sum, count): (Double, Int) = value(record)
-            return count > 0 ? [MetricSample(.summary(sum: sum, count: count))] : []
-        }
-    }
-
-    /// Builds the metric family from all records, adding each record's labels to its samples.
-    fileprivate func makeFamily(_ records: [(labels: [MetricSample.Label], record: Record)]) -> MetricFamily {
-        let all = records.flatMap { labels, record in
-            samples(record).map { MetricSample(labels + $0.labels, $0.value) }
-        }
-        return MetricFamily(name: name, help: help, kind: kind, samples: all)
-    }
+    package init(_ name: String, _ value: String) { (self.name, self.value) = (name, value) }
 }
 
-extension MetricFamily {
-    /// Builds a family for each metric definition, in order.
-    package static func makeFamilies<Record>(
-        _ definitions: [MetricDefinition<Record>],
-        _ records: [(labels: [MetricSample.Label], record: Record)]
-    ) -> [MetricFamily] {
-        definitions.map { $0.makeFamily(records) }
-    }
-}
+/// Labels that are escaped once for all the samples that have them.
+struct MetricLabels: Sendable {
+    /// The labels in output order, each after a comma.
+    private(set) var text: [UInt8] = []
 
-package struct MetricSample: Sendable, Equatable {
-    /// The sample's labels, in output order.
-    package var labels: [Label]
-    package var value: Value
+    init() {}
 
-    /// A label, such as `pool="api"`.
-    package struct Label: Sendable, Equatable {
-        /// The label's name: letters, digits and underscores.
-        package var name: String
-        /// The label's value: any text.
-        package var value: String
-
-        package init(_ name: String, _ value: String) {
-            self.name = name
-            self.value = value
+    init(_ labels: [MetricLabel]) {
+        text.reserveCapacity(labels.reduce(0) { $0 + $1.name.utf8.count + $1.value.utf8.count + 4 })
+        for label in labels {
+            text.append(UInt8(ascii: ","))
+            text.append(utf8: label.name)
+            text.append(utf8: "=\"")
+            PrometheusTextEncoder.append(escaping: label.value, includingQuotes: true, to: &text)
+            text.append(UInt8(ascii: "\""))
         }
-    }
-
-    /// A sample value.
-    ///
-    /// Histograms and summaries occur only in families of that kind.
-    package enum Value: Sendable, Equatable {
-        case integer(Int)
-        case real(Double)
-        case histogram(Histogram)
-        case summary(sum: Double, count: Int)
-    }
-
-    package init(_ labels: [Label], _ value: Value) {
-        self.labels = labels
-        self.value = value
-    }
-
-    /// Creates a sample without labels.
-    package init(_ value: Value) {
-        self.init([], value)
     }
 }

@@ -2,63 +2,44 @@ import Base
 import Glibc
 
 /// Process metrics, read from `/proc` on each scrape.
-package enum ProcessMetrics {
+enum ProcessMetrics {
     /// Returns memory, CPU, file descriptor and build metrics, omitting any that cannot be read.
-    package static func read() -> [MetricFamily] {
-        var families = [
-            MetricFamily(
-                name: "apus_build_info",
-                help: "Build information; the value is always 1.",
-                kind: .gauge,
-                samples: [
-                    .init(
-                        [.init("version", BuildInfo.version), .init("build", BuildInfo.buildDescription)],
-                        .integer(1)
-                    )
-                ]
-            )
-        ]
-        if let stat = contents(of: "/proc/self/stat").flatMap(ProcessStat.init(line:)) {
-            families += processStatMetrics(stat)
-        }
-        if let count = openDescriptorCount() {
-            families.append(gauge("open_fds", "Open file descriptors.", .integer(count)))
-        }
-        var limit = rlimit()
-        if getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 {
-            families.append(gauge("max_fds", "Maximum number of open file descriptors.", .real(Double(limit.rlim_cur))))
-        }
-        return families
+    static func read() -> [MetricFamily] {
+        let build: [MetricLabel] = [.init("version", BuildInfo.version), .init("build", BuildInfo.buildDescription)]
+        let stat: ProcessStat? = contents(of: "/proc/self/stat").flatMap(ProcessStat.init(line:))
+        return MetricFamily.makeFamilies(buildMetrics, [(build, 1)])
+            + MetricFamily.makeFamilies(processMetrics, [([], stat)])
     }
 
-    private static func processStatMetrics(_ stat: ProcessStat) -> [MetricFamily] {
-        let ticksPerSecond = Double(max(1, sysconf(Int32(_SC_CLK_TCK))))
-        let pageSize = max(1, sysconf(Int32(_SC_PAGESIZE)))
-        let resident = Int(clamping: stat.residentPages).multipliedReportingOverflow(by: pageSize).partialValue
-        var families = [
-            gauge("resident_memory_bytes", "Resident memory.", .integer(resident)),
-            MetricFamily(
-                name: "apus_process_cpu_seconds_total",
-                help: "Total user and system CPU time.",
-                kind: .counter,
-                samples: [.init(.real(Double(stat.userTicks &+ stat.systemTicks) / ticksPerSecond))]
-            ),
-        ]
-        if let bootTime = bootTime() {
-            let start = Double(bootTime) + Double(stat.startTicksSinceBoot) / ticksPerSecond
-            families.append(gauge("start_time_seconds", "Process start time in Unix seconds.", .real(start)))
-        }
-        return families
-    }
+    private static let ticksPerSecond: Double = Double(max(1, sysconf(Int32(_SC_CLK_TCK))))
+    private static let pageSize: Int = max(1, sysconf(Int32(_SC_PAGESIZE)))
 
-    private static func gauge(_ name: String, _ help: String, _ value: MetricSample.Value) -> MetricFamily {
-        MetricFamily(name: "apus_process_\(name)", help: help, kind: .gauge, samples: [.init(value)])
-    }
+    private static let buildMetrics: [MetricDefinition<Int>] = [
+        .gauge("apus_build_info", "Build information; the value is always 1.") { $0 }
+    ]
+
+    private static let processMetrics: [MetricDefinition<ProcessStat?>] = [
+        .gauge("apus_process_resident_memory_bytes", "Resident memory.") { stat in
+            stat.map { Int(clamping: $0.residentPages) &* pageSize }
+        },
+        .doubleCounter("apus_process_cpu_seconds_total", "Total user and system CPU time.") { stat in
+            stat.map { Double($0.userTicks &+ $0.systemTicks) / ticksPerSecond }
+        },
+        .doubleGauge("apus_process_start_time_seconds", "Process start time in Unix seconds.") { stat in
+            guard let stat, let bootTime = bootTime() else { return nil }
+            return Double(bootTime) + Double(stat.startTicksSinceBoot) / ticksPerSecond
+        },
+        .gauge("apus_process_open_fds", "Open file descriptors.") { _ in openDescriptorCount() },
+        .doubleGauge("apus_process_max_fds", "Maximum number of open file descriptors.") { _ in
+            var limit = rlimit()
+            return getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 ? Double(limit.rlim_cur) : nil
+        },
+    ]
 
     /// Seconds since the epoch at which the host started.
     private static func bootTime() -> Int? {
         contents(of: "/proc/stat")?
-            .split(separator: "\n")
+            .components(separatedByASCII: "\n")
             .first { $0.hasPrefix("btime ") }
             .flatMap { Int($0.dropFirst("btime ".count)) }
     }

@@ -11,12 +11,12 @@ package struct ProcessStat: Equatable {
     /// Parses the line in `/proc/PID/stat`, or returns nil if it is malformed.
     package init?(line: String) {
         // The second field is the program's name in parentheses and may itself hold spaces and parentheses.
-        guard let nameEnd = line.lastIndex(of: ")") else { return nil }
-        let fields = line[line.index(after: nameEnd)...].split(whereSeparator: \.isWhitespace)
+        guard let nameEnd = line.utf8.lastIndex(of: UInt8(ascii: ")")) else { return nil }
+        let fields = line.utf8[nameEnd...].dropFirst().split { $0 <= UInt8(ascii: " ") }
         // The man page numbers fields from 1, and `fields` starts at field 3.
         func field(_ number: Int) -> UInt64? {
             let index = number - 3
-            return fields.indices.contains(index) ? UInt64(fields[index]) : nil
+            return fields.indices.contains(index) ? UInt64(Substring(fields[index])) : nil
         }
         guard let user = field(14), let system = field(15), let start = field(22), let resident = field(24) else {
             return nil

@@ -36,8 +36,8 @@ struct ControlResponse: Sendable {
     }
 
     /// Creates a text response with the given media type.
-    static func text(_ text: String, contentType: String) -> ControlResponse {
-        ControlResponse(.ok, type: contentType, body: ByteBuffer(string: text))
+    static func text(_ text: ByteBuffer, contentType: String) -> ControlResponse {
+        ControlResponse(.ok, type: contentType, body: text)
     }
 
     /// Wraps a JSON response received from a node.
