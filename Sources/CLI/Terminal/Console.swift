@@ -19,6 +19,9 @@ package enum Console {
         write(TextSanitizer.sanitize(line) + "\n", to: STDOUT_FILENO)
     }
 
+    /// Writes lines to standard output in one batch, since there may be thousands.
+    package static func print(lines: [String]) { write(lines: lines, to: STDOUT_FILENO) }
+
     /// Writes an unescaped line to stdout, and returns whether it was written completely.
     package static func tryPrintUnescaped(_ line: String) -> Bool {
         write(line + "\n", to: STDOUT_FILENO)
@@ -35,8 +38,15 @@ package enum Console {
     }
 
     /// Writes lines to stderr in one batch, since there may be thousands.
-    package static func printErrors(_ lines: [String]) {
-        write(lines.map { TextSanitizer.sanitize($0) + "\n" }.joined(), to: STDERR_FILENO)
+    package static func printErrors(_ lines: [String]) { write(lines: lines, to: STDERR_FILENO) }
+
+    private static func write(lines: [String], to descriptor: Int32) {
+        var text: String = ""
+        for line in lines {
+            text += TextSanitizer.sanitize(line)
+            text += "\n"
+        }
+        write(text, to: descriptor)
     }
 
     @discardableResult

@@ -48,7 +48,7 @@ struct CertificatesCommand: ParsableCommand {
                     ? ReportFormatter.certificateList(try client.read(CertificatesDocument.self, at: path))
                     : ReportFormatter.certificates([try client.read(CertificateReport.self, at: path)])
             }
-            for line in lines { Console.print(line) }
+            Console.print(lines: lines)
         }
     }
 

@@ -22,7 +22,7 @@ struct DiffCommand: ParsableCommand {
         if json {
             Console.write(String(decoding: bytes, as: UTF8.self))
         } else {
-            for line in ReportFormatter.diff(report) { Console.print(line) }
+            Console.print(lines: ReportFormatter.diff(report))
         }
         if report.configurations.count > 1 || !report.lostMembers.isEmpty { throw ExitStatus.failed }
     }

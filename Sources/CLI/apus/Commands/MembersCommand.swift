@@ -27,7 +27,7 @@ struct MembersCommand: ParsableCommand {
             Console.write(String(decoding: try admin.withClient { try $0.get("/v1/members") }, as: UTF8.self))
         } else {
             let members: [MemberReport] = try admin.withClient { try $0.members() }
-            for line in ReportFormatter.members(members) { Console.print(line) }
+            Console.print(lines: ReportFormatter.members(members))
             let count: Int = Set(members.compactMap(\.configuration)).count
             if count > 1 { Console.printError("apus: members run \(count) different configurations; see apus diff") }
             let cluster = try admin.withClient { try $0.status() }.cluster
@@ -42,7 +42,7 @@ struct MembersCommand: ParsableCommand {
         if json {
             Console.write(String(decoding: bytes, as: UTF8.self))
         } else {
-            for line in ReportFormatter.connectivity(report) { Console.print(line) }
+            Console.print(lines: ReportFormatter.connectivity(report))
         }
         let status = try admin.withClient { try $0.status() }
         // The connectivity check has already reported unreachable members, so warn only about missing seed nodes.

@@ -28,6 +28,6 @@ struct PoolsCommand: ParsableCommand {
         if pools.count > 1, let overview = try? admin.client().clusterSummary() {
             pools = overview.troubledFirst(pools)
         }
-        for line in ReportFormatter.pools(pools, sourceErrors: failures) { Console.print(line) }
+        Console.print(lines: ReportFormatter.pools(pools, sourceErrors: failures))
     }
 }

@@ -27,10 +27,8 @@ struct StatusCommand: ParsableCommand {
         } else {
             let (status, members) = try admin.withClient { (try $0.status(), try? $0.members()) }
             problems = fetchProblems()
-            for line in ReportFormatter.problems(problems ?? []) { Console.print(line) }
-            for line in ReportFormatter.status(status, members: members ?? []) {
-                Console.print(line)
-            }
+            Console.print(lines: ReportFormatter.problems(problems ?? []))
+            Console.print(lines: ReportFormatter.status(status, members: members ?? []))
         }
         if check, problems?.isEmpty != true { throw ExitStatus.failed }
     }

@@ -74,17 +74,22 @@ struct JSONBuffer {
     /// Sorts an object's members by key and closes the object.
     private mutating func endObject(_ object: OpenContainer) {
         endMember()
-        let sorted = members[object.firstMemberIndex...].sorted { one, other in
-            bytes[one.start..<one.keyEnd].lexicographicallyPrecedes(bytes[other.start..<other.keyEnd])
+        let text: [UInt8] = Array(bytes[object.startOffset...])
+        bytes.removeLast(text.count - 1)
+        text.withUnsafeBufferPointer { text in
+            func part(_ start: Int, _ end: Int) -> UnsafeBufferPointer<UInt8> {
+                UnsafeBufferPointer(rebasing: text[(start - object.startOffset)..<(end - object.startOffset)])
+            }
+            members.withUnsafeMutableBufferPointer { all in
+                var own = UnsafeMutableBufferPointer(rebasing: all[object.firstMemberIndex...])
+                own.sort { part($0.start, $0.keyEnd).lexicographicallyPrecedes(part($1.start, $1.keyEnd)) }
+            }
+            for index in object.firstMemberIndex..<members.count {
+                if index > object.firstMemberIndex { bytes.append(UInt8(ascii: ",")) }
+                bytes += part(members[index].start, members[index].end)
+            }
         }
-        members.removeSubrange(object.firstMemberIndex...)
-        var text: [UInt8] = []
-        text.reserveCapacity(bytes.count - object.startOffset + sorted.count)
-        for member in sorted {
-            if !text.isEmpty { text.append(UInt8(ascii: ",")) }
-            text += bytes[member.start..<member.end]
-        }
-        bytes.replaceSubrange((object.startOffset + 1)..., with: text)
+        members.removeLast(members.count - object.firstMemberIndex)
         bytes.append(UInt8(ascii: "}"))
     }
 
@@ -129,7 +134,9 @@ struct JSONBuffer {
         }
     }
 
-    mutating func append(_ number: some BinaryInteger & CustomStringConvertible) { bytes += number.description.utf8 }
+    mutating func append(_ number: some BinaryInteger & CustomStringConvertible) {
+        bytes.append(utf8: number.description)
+    }
 
     /// Appends a number.
     ///
@@ -142,6 +149,7 @@ struct JSONBuffer {
             )
         }
         let digits = number.description
-        bytes += (digits.hasSuffix(".0") ? digits.dropLast(2) : digits[...]).utf8
+        bytes.append(utf8: digits)
+        if digits.hasSuffix(".0") { bytes.removeLast(2) }
     }
 }

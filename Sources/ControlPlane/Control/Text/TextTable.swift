@@ -22,15 +22,26 @@ package struct TextTable: Sendable {
 
     /// The lines, two spaces between columns, without trailing spaces.
     package var lines: [String] {
-        let all = [columns.map(\.title)] + rows
-        let widths = columns.indices.map { index in all.map { $0[index].count }.max() ?? 0 }
+        let all: [[String]] = [columns.map(\.title)] + rows
+        let widths: [Int] = columns.indices.map { index in all.reduce(0) { max($0, Self.width(of: $1[index])) } }
+        let space: UInt8 = UInt8(ascii: " ")
+        var line: [UInt8] = []
         return all.map { row in
-            let cells = columns.indices.map { index in
-                let padding = String(repeating: " ", count: widths[index] - row[index].count)
-                return columns[index].alignment == .left ? row[index] + padding : padding + row[index]
+            line.removeAll(keepingCapacity: true)
+            for (index, cell) in row.enumerated() {
+                let padding: Int = widths[index] - Self.width(of: cell)
+                let before: Int = columns[index].alignment == .left ? 0 : padding
+                line.append(contentsOf: repeatElement(space, count: before))
+                line.append(utf8: cell)
+                line.append(contentsOf: repeatElement(space, count: padding - before + 2))
             }
-            let line = cells.joined(separator: "  ")
-            return String(line.reversed().drop { $0 == " " }.reversed())
+            while line.last == space { line.removeLast() }
+            return String(decoding: line, as: UTF8.self)
         }
+    }
+
+    /// Counts the characters, without the cost of finding their boundaries in ASCII.
+    private static func width(of cell: String) -> Int {
+        TextSanitizer.isPrintableASCII(cell) ? cell.utf8.count : cell.count
     }
 }

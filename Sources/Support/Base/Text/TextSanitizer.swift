@@ -9,10 +9,15 @@ package enum TextSanitizer {
     /// Returns the text with all unsafe characters escaped.
     package static func sanitize(_ text: String) -> String {
         // The slower check is only needed for control characters and non-ASCII text, which most lines do not contain.
-        guard text.utf8.contains(where: { $0 < 0x20 || $0 >= 0x7F }) else { return text }
+        if self.isPrintableASCII(text) { return text }
         var plain = ""
         for scalar in text.unicodeScalars { self.append(scalar, to: &plain) }
         return plain
+    }
+
+    package static func isPrintableASCII(_ text: String) -> Bool {
+        var text: String = text
+        return text.withUTF8 { $0.allSatisfy { (0x20..<0x7F).contains($0) } }
     }
 
     /// Escapes text and truncates it to `maxBytes`, adding ``ellipsis`` after a whole character or escape.
