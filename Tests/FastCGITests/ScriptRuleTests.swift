@@ -58,6 +58,14 @@ import Testing
         #expect(text(rule.script(for: path)) == script)
     }
 
+    @Test(arguments: [("/a", "/app/run.php/a"), ("/app/run.php/a", "/a")])
+    func bothPathsToAFallbackShareTheirProtection(path: String, alias: String) {
+        var rule = rule(["/app/run.php"], pathInfo: true, fallback: "/app/run.php")
+        rule.fallbackGetsPath = true
+        let aliases = Array(path.utf8).withUnsafeBytes { rule.aliases(of: $0) }
+        #expect(aliases.map(\.path).contains(Array(alias.utf8)))
+    }
+
     @Test("whatever the path, only a listed script runs, and it is the one that routes see")
     func fuzzPaths() async throws {
         let pieces = [

@@ -7,7 +7,11 @@ extension ScriptRule {
         let path: [UInt8] = RequestPath.normalized(rawPath)
         let index: [UInt8] = [.slash] + Self.indexFileName.utf8
         let isFallback: Bool = self.fallback?.utf8.elementsEqual(script) == true
-        guard path.starts(with: script) else { return [PathAlias(script, routePart: isFallback ? script : index)] }
+        let getsPath: Bool = isFallback && self.fallbackGetsPath
+        guard path.starts(with: script) else {
+            return [PathAlias(script, routePart: isFallback ? script : index)]
+                + (getsPath ? [PathAlias(script + path, routePart: script)] : [])
+        }
         let rest: ArraySlice<UInt8> = path.dropFirst(script.count)
         let directory: [UInt8] = Array(script[...(script.lastIndex(of: .slash) ?? 0)])
         let isIndex: Bool = script.suffix(index.count).elementsEqual(index)
@@ -15,6 +19,9 @@ extension ScriptRule {
         if isIndex, rest.isEmpty || !isFallback { aliases.append(PathAlias(directory, routePart: [.slash])) }
         // Frameworks read `/index.php/admin` as `/admin`.
         if isIndex || isFallback, !rest.isEmpty { aliases.append(PathAlias(directory + rest, frontController: script)) }
+        if getsPath, !rest.isEmpty, directory.count > 1 {
+            aliases.append(PathAlias(Array(rest), frontController: script))
+        }
         return aliases
     }
 }
