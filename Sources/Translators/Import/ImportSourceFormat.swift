@@ -24,7 +24,7 @@ package enum ImportSourceFormat: String, Sendable, CaseIterable {
     /// Returns nil if there is none.
     package static func detect(_ text: String) -> Self? {
         var hasName = false
-        for line in text.split(whereSeparator: \.isNewline) {
+        for line in text.lazyLines {
             let line = line.prefix { $0 != "#" }
             let words = line.split(whereSeparator: \.isWhitespace)
             guard let first = words.first, let last = words.last else { continue }

@@ -112,22 +112,25 @@ package struct Importer {
         )
         .removeInvalidSettings(&config)
         config.closeUnprotectedScripts(diagnostics)
-        config.comments.insert(contentsOf: diagnostics.leadingComments.filter { !config.comments.contains($0) }, at: 1)
-        // A directive with a caveat is not also listed under "nothing to do".
-        let all: [ImportDiagnostic] = diagnostics.recordedDiagnostics
-        let reported: Set<String> = Set(
-            all.filter { $0.severity != .unneeded }.map { "\($0.position) \($0.directive)" }
-        )
-        let order = all.filter { $0.severity != .unneeded || !reported.contains("\($0.position) \($0.directive)") }
-            .enumerated().sorted {
-                ($0.element.severity, $0.offset) < ($1.element.severity, $1.offset)
-            }
+        let written: Set<String> = Set(config.comments)
+        config.comments.insert(contentsOf: diagnostics.leadingComments.filter { !written.contains($0) }, at: 1)
         return Outcome(
             generatedYAML: YAMLWriter.render(config),
-            diagnostics: order.map(\.element),
+            diagnostics: Self.reportOrder(of: diagnostics.recordedDiagnostics),
             validationErrors: errors,
             setupCommands: commands
         )
+    }
+
+    private static func reportOrder(of all: [ImportDiagnostic]) -> [ImportDiagnostic] {
+        // A directive with a caveat is not also listed under "nothing to do".
+        let reported: Set<String> = Set(
+            all.filter { $0.severity != .unneeded }.map { "\($0.position) \($0.directive)" }
+        )
+        return all.filter { $0.severity != .unneeded || !reported.contains("\($0.position) \($0.directive)") }
+            .enumerated().sorted {
+                ($0.element.severity, $0.offset) < ($1.element.severity, $1.offset)
+            }.map(\.element)
     }
 
     private func readSourceFile(_ path: String) throws(Failure) -> SourceFile {

@@ -15,7 +15,7 @@ struct SourceFile {
 
     /// Throws if a directive has invalid bytes, since a rule made from it would never match.
     static func requireDecoded(_ words: [String], at position: FilePosition) throws(Importer.Failure) {
-        if words.contains(where: \.hasReplacedBytes) { throw .encodingError(at: position) }
+        for word in words where word.hasReplacedBytes { throw .encodingError(at: position) }
     }
 }
 
@@ -27,5 +27,5 @@ extension Importer.Failure {
 
 extension String {
     /// Whether decoding replaced invalid bytes in the string.
-    var hasReplacedBytes: Bool { unicodeScalars.contains("\u{FFFD}") }
+    var hasReplacedBytes: Bool { contains("\u{FFFD}") }
 }

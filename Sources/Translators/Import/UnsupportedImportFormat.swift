@@ -12,11 +12,12 @@ enum UnsupportedImportFormat: String {
 
     /// Detects the product from directives or keys that no supported product has.
     static func detect(_ text: String) -> Self? {
-        let lines = text.split(whereSeparator: \.isNewline).map { $0.prefix { $0 != "#" } }
-        let words = lines.map { $0.split(whereSeparator: \.isWhitespace) }
         let resembled = ImportSourceFormat.detect(text)
+        let code = text.lazyLines.lazy.map { $0.prefix { $0 != "#" } }
+        let words = code.map { $0.split(whereSeparator: \.isWhitespace) }
         let hasNginxDirectives = resembled == .nginx && words.contains { $0.last { $0 != "}" }?.last == ";" }
         guard resembled != .haproxy, !hasNginxDirectives else { return nil }
+        let lines: [Substring] = Array(code)
         let names = Set(lines.flatMap { $0.lowercased().split { !$0.isLetter && $0 != "_" } }.map(String.init))
         let envoyKeys = ["static_resources", "staticresources", "filter_chains", "virtual_hosts", "load_assignment"]
         guard names.isDisjoint(with: envoyKeys) else { return nil }

@@ -1,5 +1,5 @@
 /// The `match` section of a generated route; all of its conditions must hold.
-package struct GeneratedRouteMatch: Equatable {
+package struct GeneratedRouteMatch: Hashable {
     /// Host names, which may begin with `*.`; empty for every host.
     package var hosts: [String] = []
     package var path: Path
@@ -20,7 +20,7 @@ package struct GeneratedRouteMatch: Equatable {
     /// A match with a condition on the path alone.
     package init(path: Path = .any) { self.path = path }
 
-    package enum Path: Equatable {
+    package enum Path: Hashable {
         case any
         case exact(String)
         /// A path prefix that ends at a segment boundary.
@@ -31,7 +31,7 @@ package struct GeneratedRouteMatch: Equatable {
     }
 
     /// A condition on a header, cookie or query parameter.
-    package struct Value: Equatable {
+    package struct Value: Hashable {
         /// The enclosing key in `match`: `headers`, `cookies`, `query` or `maps`.
         package var sectionKey: String
         /// The name of the header (lowercase), cookie, query parameter or map.
@@ -39,7 +39,7 @@ package struct GeneratedRouteMatch: Equatable {
         package var test: Test
     }
 
-    package enum Test: Equatable {
+    package enum Test: Hashable {
         case present(Bool)
         case exact(String)
         case prefix(String)
@@ -47,7 +47,7 @@ package struct GeneratedRouteMatch: Equatable {
     }
 
     /// Networks that a client has to be in, or must not be in.
-    package struct Client: Equatable {
+    package struct Client: Hashable {
         package var networks: [String]
         package var isNegated: Bool
     }

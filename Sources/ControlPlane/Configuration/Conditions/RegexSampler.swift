@@ -1,3 +1,5 @@
+import Base
+
 /// Generates strings that a regex is likely to match, with at least one for each alternative.
 ///
 /// Lookarounds and backreferences are ignored, so callers must test each sample.
@@ -41,12 +43,13 @@ package struct RegexSampler {
         switch character {
         case "^", "$": return [""]
         case ".": return [Self.characters[0]]
-        case "[": return [Self.character(matching: "[" + read(#/\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]/#))]
+        case "[": return [Self.character(matching: "[" + read(compiledOnce(#/\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]/#)))]
         case "\\":
             let escaped: Character = remaining.popFirst() ?? "\\"
             return [escaped.isLetter || escaped.isNumber ? Self.character(matching: "\\\(escaped)") : String(escaped)]
         case "(" where depth < Self.maxNestingDepth:
-            let modifier: String = remaining.hasPrefix("?") ? read(#/\?(?:<?[=!]|P?<\w+>|'\w+'|[>|]|[a-z\-]*:?)/#) : ""
+            let modifier: String =
+                remaining.hasPrefix("?") ? read(compiledOnce(#/\?(?:<?[=!]|P?<\w+>|'\w+'|[>|]|[a-z\-]*:?)/#)) : ""
             let samples: [String] = readAlternatives(depth: depth + 1)
             return modifier.hasSuffix("=") || modifier.hasSuffix("!") ? [""] : samples
         default: return [String(character)]
@@ -55,7 +58,7 @@ package struct RegexSampler {
 
     private mutating func readQuantifier(for atom: [String]) -> [String] {
         guard let first = remaining.first, "?*+{".contains(first) else { return atom }
-        let quantifier: String = read(#/(?:[?*+]|\{[\d,]+\})[?+]?/#)
+        let quantifier: String = read(compiledOnce(#/(?:[?*+]|\{[\d,]+\})[?+]?/#))
         let minimum: Int = "?*".contains(first) ? 0 : Int(quantifier.dropFirst().prefix(while: \.isNumber)) ?? 1
         guard minimum > 0 else { return atom + [""] }
         return atom.map { String(repeating: $0, count: min(minimum, 1 + Self.maxRepeatedLength / max(1, $0.count))) }
@@ -68,6 +71,9 @@ package struct RegexSampler {
     }
 
     private static func character(matching atom: String) -> String {
-        characters.first { StringMatchPattern(kind: .whole, text: atom).matches($0) == true } ?? ""
+        let matcher: StringMatchPattern.Matcher = StringMatchPattern.Matcher(
+            StringMatchPattern(kind: .whole, text: atom)
+        )
+        return characters.first { matcher.matches($0) == true } ?? ""
     }
 }

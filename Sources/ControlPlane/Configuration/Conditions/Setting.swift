@@ -1,5 +1,5 @@
 /// A value in a generated Apus configuration.
-package indirect enum Setting: Equatable, Sendable {
+package indirect enum Setting: Hashable, Sendable {
     /// A scalar value, stored as a string.
     case text(String)
     case list([Setting])
@@ -9,6 +9,14 @@ package indirect enum Setting: Equatable, Sendable {
     package var text: String? { if case .text(let text) = self { text } else { nil } }
     /// The elements of a list, or the value itself as the only one.
     package var elements: [Setting] { if case .list(let elements) = self { elements } else { [self] } }
+    /// All strings in the setting, recursively.
+    package var allStrings: [String] {
+        switch self {
+        case .text(let text): [text]
+        case .list(let elements): elements.flatMap(\.allStrings)
+        case .mapping(let settings): settings.entries.flatMap(\.value.allStrings)
+        }
+    }
     /// The mapping's entries; empty for a scalar or list.
     package var settings: Settings { if case .mapping(let settings) = self { settings } else { Settings() } }
 }
@@ -26,9 +34,9 @@ extension Setting: ExpressibleByArrayLiteral, ExpressibleByDictionaryLiteral {
 }
 
 /// An ordered mapping in a generated configuration.
-package struct Settings: Equatable, Sendable {
+package struct Settings: Hashable, Sendable {
     /// A key and its value.
-    package struct Entry: Equatable, Sendable {
+    package struct Entry: Hashable, Sendable {
         package var key: String
         package var value: Setting
 
@@ -46,9 +54,18 @@ package struct Settings: Equatable, Sendable {
     ///
     /// Setting it creates the mappings around it; setting nil removes it.
     package subscript(path: String) -> Setting? {
-        get { self[path.split(separator: ".", maxSplits: DynamicConfigCostLimits.maxKeyDepth).map(String.init)] }
-        set {
-            self[path.split(separator: ".", maxSplits: DynamicConfigCostLimits.maxKeyDepth).map(String.init)] = newValue
+        get {
+            // Most lookups find nothing under the first key, and need no split.
+            let first: Substring.UTF8View = path.utf8.prefix { $0 != UInt8(ascii: ".") }
+            guard first.isEmpty || entries.contains(where: { $0.key.utf8.elementsEqual(first) }) else { return nil }
+            return self[Self.keys(of: path)]
+        }
+        set { self[Self.keys(of: path)] = newValue }
+    }
+
+    private static func keys(of path: String) -> [String] {
+        path.utf8.split(separator: UInt8(ascii: "."), maxSplits: DynamicConfigCostLimits.maxKeyDepth).map {
+            String(Substring($0))
         }
     }
 

@@ -29,7 +29,7 @@ package struct StringMatchPattern: Hashable {
 
     /// The equivalent full-match regex, with an inline flag if it ignores case.
     package var regex: String {
-        let plain = Self.escaped(text)
+        var plain: String { Self.escaped(text) }
         let regex =
             switch kind {
             case .exact: plain

@@ -1,3 +1,5 @@
+import Base
+
 /// Detects nginx and HAProxy variables, which Apus treats as literal text, and suggests equivalents.
 enum NginxHAProxyVariableHints {
     /// Maps nginx variables to Apus variables.
@@ -20,14 +22,13 @@ enum NginxHAProxyVariableHints {
     static func findNginxOrHAProxyVariables(in text: String, hasCaptureGroups: Bool) -> [(
         written: String, name: String
     )] {
-        // Return early if the text cannot contain an nginx or HAProxy variable, to avoid compiling the regexes below.
         guard text.contains("%[") || text.replacing("${", with: "").contains("$") else { return [] }
-        let dollars = text.matches(of: #/\$([A-Za-z0-9_]+)/#).compactMap { match -> (String, String)? in
+        let dollars = text.matches(of: compiledOnce(#/\$([A-Za-z0-9_]+)/#)).compactMap { match -> (String, String)? in
             equivalentVariable(ofNginx: String(match.output.1), hasCaptureGroups: hasCaptureGroups).map {
                 (String(match.output.0), $0)
             }
         }
-        let percents = text.matches(of: #/%\[([a-z._\-]+)(?:\(([^)]*)\))?[^\]]*\]/#).compactMap {
+        let percents = text.matches(of: compiledOnce(#/%\[([a-z._\-]+)(?:\(([^)]*)\))?[^\]]*\]/#)).compactMap {
             match -> (String, String)? in
             let (fetch, argument) = (String(match.output.1), match.output.2.map(String.init))
             if let argument, fetch.hasSuffix("hdr") { return (String(match.output.0), "header:\(argument)") }

@@ -1,3 +1,5 @@
+import Base
+
 /// Converts other proxies' globs and search regexes to Apus's full-match patterns.
 package enum PatternConverter {
     /// Suggests a replacement for a path with `*`, which Apus takes literally; nil if it has none.
@@ -51,7 +53,9 @@ package enum PatternConverter {
             // otherwise.
             return (".*?(?:\(expression)\\E).*", false)
         }
-        let options = expression.prefixMatch(of: #/\(\?[a-zA-Z]+\)/#).map { String($0.output) } ?? ""
+        let options: String =
+            expression.hasPrefix("(?")
+            ? expression.prefixMatch(of: compiledOnce(#/\(\?[a-zA-Z]+\)/#)).map { String($0.output) } ?? "" : ""
         let alternatives = topLevelAlternatives(of: String(expression.dropFirst(options.count)))
         var isAnchored = false
         let whole = alternatives.map { alternative in
@@ -123,11 +127,12 @@ package enum PatternConverter {
     /// merges with the preceding character.
     private static func isEditableWithoutParser(_ regex: String) -> Bool {
         let markers = ["\\Q", "\\E", "\\c", "(?#", "(*", "[]", "[^]", "[:"]
-        guard regex.count == regex.unicodeScalars.count, !markers.contains(where: { regex.contains($0) }) else {
+        guard regex.count == regex.unicodeScalars.count, !markers.contains(where: regex.containsBytes) else {
             return false
         }
-        return !regex.split(separator: "(?", omittingEmptySubsequences: false).dropFirst().contains { group in
-            group.prefix { $0.isLetter || $0 == "^" }.contains("x")
-        }
+        return !regex.containsBytes(of: "(?")
+            || !regex.split(separator: "(?", omittingEmptySubsequences: false).dropFirst().contains { group in
+                group.prefix { $0.isLetter || $0 == "^" }.contains("x")
+            }
     }
 }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// A conditional path rewrite in the source configuration.
 ///
@@ -17,7 +18,7 @@ struct ConditionalPathRewrite {
 
         /// Classifies a `rewrite.path` template.
         init(template: String) {
-            if let start = template.wholeMatch(of: #/(\/[^$]*[^$\/])\$\{path\}/#)?.output.1 {
+            if let start = template.wholeMatch(of: compiledOnce(#/(\/[^$]*[^$\/])\$\{path\}/#))?.output.1 {
                 self = .prefix(old: "/", new: start + "/")
             } else {
                 self = template.contains("$") ? .other : .fixed(template)

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// A regex path rewrite, reduced to the simplest equivalent in Apus.
 struct SimplifiedPathRewrite {
@@ -50,7 +51,7 @@ struct SimplifiedPathRewrite {
     private mutating func simplifyToPrefixReplacement(unanchoredRegex: String) {
         guard
             let match = unanchoredRegex.wholeMatch(
-                of: #/(\/[A-Za-z0-9_\/\-]*?)(\/\(\.\*\)|\/\?\(\.\*\)|\(\/\.\*\)|\(\.\*\))\$?/#
+                of: compiledOnce(#/(\/[A-Za-z0-9_\/\-]*?)(\/\(\.\*\)|\/\?\(\.\*\)|\(\/\.\*\)|\(\.\*\))\$?/#)
             )
         else { return }
         let isWithSlash = match.output.2 == "(/.*)"

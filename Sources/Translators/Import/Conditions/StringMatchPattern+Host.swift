@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 extension StringMatchPattern {
     /// Adapts patterns that match the full `Host` header to `match.host`, which excludes the port.
@@ -29,7 +30,7 @@ extension StringMatchPattern {
     ///
     /// Other patterns are unchanged.
     var hostnamePatterns: [Self] {
-        let form = #/(?:\^?(\(\.[*+]\\\.\)\??|\.[*+]\\\.)|\^)((?:[A-Za-z0-9_-]|\\\.)+)\$/#
+        let form = compiledOnce(#/(?:\^?(\(\.[*+]\\\.\)\??|\.[*+]\\\.)|\^)((?:[A-Za-z0-9_-]|\\\.)+)\$/#)
         guard kind == .regexSearch, let parts = text.wholeMatch(of: form)?.output else { return [self] }
         let name = String(parts.2.replacing("\\", with: ""))
         let below = Self(kind: .suffix, text: "." + name)

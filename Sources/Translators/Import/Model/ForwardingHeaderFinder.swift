@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Finds reads of the forwarding headers, whose values Apus replaces before routes, templates and maps see them.
 struct ForwardingHeaderFinder {
@@ -19,7 +20,9 @@ struct ForwardingHeaderFinder {
 
     /// Also searches the maps that the templates use, directly or through other maps.
     func finds(in templates: [String]) -> Bool {
-        reaches(from: templates) { $0.contains(#/(?i)\$\{header:(x-forwarded-|x-real-ip|forwarded[|}])/#) }
+        reaches(from: templates) {
+            $0.contains(compiledOnce(#/(?i)\$\{header:(x-forwarded-|x-real-ip|forwarded[|}])/#))
+        }
     }
 
     /// Whether a template, or one in the maps that it uses, satisfies the predicate.

@@ -1,14 +1,16 @@
 import ApusConfiguration
+import Base
 
 /// The `maps` entries that the importer generates for variables and conditions without a direct Apus equivalent.
 final class GeneratedVariableMaps {
     private(set) var mapsByName: [String: Settings] = [:]
+    private var namesByMap: [Settings: String] = [:]
 
     /// Returns the name of the `maps` entry with these settings, creating the entry if needed.
     func registerMap(_ settings: Settings, preferredName: String) -> String {
-        if let known = mapsByName.first(where: { $0.value == settings }) { return known.key }
-        let name = NameSanitizer.uniqueName(preferredName, taken: mapsByName.keys)
-        mapsByName[name] = settings
+        if let known = namesByMap[settings] { return known }
+        let name = NameSanitizer.uniqueName(preferredName) { mapsByName[$0] != nil }
+        (mapsByName[name], namesByMap[settings]) = (settings, name)
         return name
     }
 
@@ -59,7 +61,9 @@ enum RegexCaptureGroups {
             case "[": isInClass = true
             case "]": isInClass = false
             case "(" where !isInClass:
-                let named = rest.prefixMatch(of: #/\?P?<([A-Za-z_]\w*)>/#).map { String($0.output.1) }
+                let named: String? =
+                    rest.hasPrefix("?")
+                    ? rest.prefixMatch(of: compiledOnce(#/\?P?<([A-Za-z_]\w*)>/#)).map { String($0.output.1) } : nil
                 if named != nil || !rest.hasPrefix("?") { groups.append(named) }
             default: break
             }

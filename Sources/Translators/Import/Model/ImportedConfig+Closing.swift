@@ -30,15 +30,15 @@ extension ImportedConfig {
             $0.severity == .unprotected && !$0.directive.hasPrefix("proxy_cookie_")
         }.map(\.position)
         guard !scriptPools.isEmpty, !losses.isEmpty else { return }
+        let firstLoss: (FilePosition) -> FilePosition? = lossFinder(among: losses, start: diagnostics.start)
         for listener in listeners.indices {
             for (index, route) in listeners[listener].routes.enumerated() {
                 let isMapped: Bool = route.actionSettings["pool"] != nil && route.poolNames.isEmpty
                 let origin: ImportedRoute.SourceDirective =
                     route.origin
                     ?? .init(directive: "listener \(listeners[listener].name)", position: diagnostics.start)
-                // Diagnostics without a directive cite the start.
-                guard isMapped || !scriptPools.isDisjoint(with: route.poolNames),
-                    let loss = losses.first(where: { $0 == diagnostics.start || !areIsolated($0, origin.position) })
+                guard isMapped || route.poolNames.contains(where: scriptPools.contains),
+                    let loss = firstLoss(origin.position)
                 else { continue }
                 let advice: String =
                     "scripts would run without the protection of \(loss): change or remove that directive and import again"
@@ -49,11 +49,22 @@ extension ImportedConfig {
         }
     }
 
-    /// Whether both positions belong to isolated groups, and never to the same.
-    private func areIsolated(_ one: FilePosition, _ other: FilePosition) -> Bool {
-        let groups: [Set<FilePosition>] = isolatedGroups.filter { $0.contains(one) }
-        return !groups.isEmpty && !groups.contains { $0.contains(other) }
-            && isolatedGroups.contains { $0.contains(other) }
+    /// Returns a function that finds the first loss that is not isolated from a position.
+    private func lossFinder(among losses: [FilePosition], start: FilePosition) -> (FilePosition) -> FilePosition? {
+        var groupsByPosition: [FilePosition: [Int]] = [:]
+        for (group, positions) in isolatedGroups.enumerated() {
+            for position in positions { groupsByPosition[position, default: []].append(group) }
+        }
+        // Diagnostics without a directive cite the start.
+        let general: Int? = losses.firstIndex { $0 == start || groupsByPosition[$0] == nil }
+        var firstLossByGroup: [Int: Int] = [:]
+        for (index, loss) in losses.enumerated().reversed() {
+            for group in groupsByPosition[loss] ?? [] { firstLossByGroup[group] = index }
+        }
+        return { position in
+            guard let groups = groupsByPosition[position] else { return losses.first }
+            return (groups.map { firstLossByGroup[$0] } + [general]).compactMap(\.self).min().map { losses[$0] }
+        }
     }
 }
 

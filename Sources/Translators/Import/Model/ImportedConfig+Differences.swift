@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 extension ImportedConfig {
     /// Reports how Apus treats headers and paths differently, where that affects the imported routes.
@@ -10,7 +11,7 @@ extension ImportedConfig {
         let isForwarding = routes.contains(where: \.isProxied)
         let headers = all.flatMap { [$0["request_headers"], $0["response_headers"], $0["response_rules"]] }
         let mayBeEmpty = headers.flatMap { $0?.allStrings ?? [] }.contains {
-            $0.contains(#/^\$\{(header|cookie|query|map)[:}]/#)
+            $0.hasPrefix("${") && $0.contains(compiledOnce(#/^\$\{(header|cookie|query|map)[:}]/#))
         }
         let hasVariables = (all + routes.map(\.actionSettings)).contains {
             Setting.mapping($0).allStrings.contains { $0.contains("${") }
@@ -123,7 +124,7 @@ extension ImportedConfig {
             case .prefix(let path) where path != "/": path
             // Extract the prefix from the regex: a path prefix that is combined with another path condition is imported as a lookahead.
             case .regex(let regex):
-                regex.firstMatch(of: #/\(\?=([^()]+)\(\?:\/\|\$\)\)/#).map {
+                regex.firstMatch(of: compiledOnce(#/\(\?=([^()]+)\(\?:\/\|\$\)\)/#)).map {
                     String($0.output.1).replacing("\\", with: "")
                 }
             default: nil

@@ -133,19 +133,20 @@ extension ImportedConfig.Listener {
         let files = ([settings] + routes.map(\.settings)).flatMap { settings in
             ["basic_auth.users_file", "jwt.jwks_file"].compactMap { settings[$0]?.text }
         }
-        return files.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
+        var seen: Set<String> = []
+        return files.filter { seen.insert($0).inserted }
     }
 
     /// Omits error pages whose files are missing, so that the defaults apply.
     fileprivate mutating func omitErrorPages(where isMissing: (String) -> Bool, reportMissing: (String) -> Void) {
-        var missing: [String] = []
+        var (missing, seen): ([String], Set<String>) = ([], [])
         func omit(_ settings: inout Settings) {
             for page in settings["error_pages"]?.settings.entries ?? [] {
                 guard let path = page.value.text, isMissing(path) else { continue }
                 settings[["error_pages", page.key]] = nil
                 reportMissing(path)
                 let comment = "FILE MISSING: error_pages: {\(page.key): \(path)}"
-                if !missing.contains(comment) { missing.append(comment) }
+                if seen.insert(comment).inserted { missing.append(comment) }
             }
         }
         omit(&self.settings)

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 extension ImportedConfig {
     /// Adds the maps that are referenced, directly or through other maps.
@@ -16,7 +17,7 @@ extension ImportedConfig {
 
     static func referencedMapNames(in texts: [String]) -> [String] {
         texts.filter { $0.contains("${map:") }.flatMap { text in
-            text.matches(of: #/\$\{map:([^}|]+)/#).map { String($0.output.1) }
+            text.matches(of: compiledOnce(#/\$\{map:([^}|]+)/#)).map { String($0.output.1) }
         }
     }
 }
@@ -31,16 +32,5 @@ extension ImportedConfig.Listener {
             texts += route.match.valueConditions.filter { $0.sectionKey == "maps" }.map { "${map:\($0.name)}" }
         }
         return texts
-    }
-}
-
-extension Setting {
-    /// All strings in the setting, recursively.
-    var allStrings: [String] {
-        switch self {
-        case .text(let text): [text]
-        case .list(let elements): elements.flatMap(\.allStrings)
-        case .mapping(let settings): settings.entries.flatMap { $0.value.allStrings }
-        }
     }
 }

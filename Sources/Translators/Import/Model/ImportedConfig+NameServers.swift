@@ -9,7 +9,9 @@ extension ImportedConfig {
         guard !nameServers.isEmpty else { return }
         var servers: [String] = []
         for (address, origin) in nameServers {
-            guard let parts = address.wholeMatch(of: #/([\w.\-]+)(:\d+)?/#)?.output, IPAddress(parts.1) == nil else {
+            guard let parts = address.wholeMatch(of: compiledOnce(#/([\w.\-]+)(:\d+)?/#))?.output,
+                IPAddress(parts.1) == nil
+            else {
                 servers.append(address.hasSuffix("]") ? String(address.dropFirst().dropLast()) : address)
                 continue
             }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 extension ImportedConfig {
     /// The `trusted_headers` of a listener with `trusted_proxies`: the forwarding headers that the original relied on.
@@ -8,7 +9,7 @@ extension ImportedConfig {
         // Rules on the client's certificate become conditions on X-Forwarded-Client-Cert, which only Apus may write.
         let implied: Set<String> = ["x-forwarded-for", "x-forwarded-proto", "x-forwarded-client-cert"]
         let used: [String] = readHeaders(of: listener).union(implicitlyUsedHeaders).subtracting(implied).filter {
-            $0.wholeMatch(of: #/forwarded|x-forwarded-[a-z0-9-]+/#) != nil
+            $0.wholeMatch(of: compiledOnce(#/forwarded|x-forwarded-[a-z0-9-]+/#)) != nil
         }
         let names: [String] = ["x-forwarded-for"] + listener.trustedHeaders + used.sorted()
         return names.count == 1 ? .text(names[0]) : .list(names.map(Setting.text))
@@ -24,7 +25,7 @@ extension ImportedConfig {
             pending += Self.referencedMapNames(in: strings)
         }
         var names: [String] = texts.filter { $0.contains("${header:") }.flatMap { text in
-            text.matches(of: #/\$\{header:([^}|]+)/#).map { String($0.output.1) }
+            text.matches(of: compiledOnce(#/\$\{header:([^}|]+)/#)).map { String($0.output.1) }
         }
         names += listener.routes.flatMap(\.match.valueConditions).filter { $0.sectionKey == "headers" }.map(\.name)
         let sections: [Settings] = [listener.settings] + listener.routes.map(\.settings) + pools.map(\.settings)

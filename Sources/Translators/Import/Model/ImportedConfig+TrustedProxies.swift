@@ -107,7 +107,7 @@ extension ImportedConfig {
             .joined(
                 separator: " "
             )
-        let named = texts.matches(of: #/\$\{map:([^}|]+)/#).map { String($0.output.1) }
+        let named = Self.referencedMapNames(in: [texts])
         let maps = named + route.match.valueConditions.filter { $0.sectionKey == "maps" }.map(\.name)
         let keys = maps.compactMap { settings[["maps", $0, "key"]]?.text }.joined(separator: " ")
         return route.match.valueConditions.contains { $0.sectionKey == "headers" && isForwardedHeader($0.name) }

@@ -114,9 +114,17 @@ enum NameSanitizer {
         return uniqueName(preferred) { taken.contains($0) }
     }
 
-    fileprivate static func uniqueName(_ preferred: String, isTaken: (String) -> Bool) -> String {
+    static func uniqueName(_ preferred: String, isTaken: (String) -> Bool) -> String {
         let name = sanitize(preferred)
         guard isTaken(name) else { return name }
-        return (2...).lazy.map { "\(name.prefix(60))-\($0)" }.first { !isTaken($0) } ?? name
+        func numbered(_ number: Int) -> String { "\(name.prefix(60))-\(number)" }
+        // Numbers are taken in order, and thousands of sites may prefer one name, so search by bisection.
+        var (taken, free): (Int, Int) = (1, 2)
+        while isTaken(numbered(free)) { (taken, free) = (free, free * 2) }
+        while free - taken > 1 {
+            let middle: Int = (taken + free) / 2
+            if isTaken(numbered(middle)) { taken = middle } else { free = middle }
+        }
+        return numbered(free)
     }
 }

@@ -1,3 +1,5 @@
+import Base
+
 /// What the imports of FastCGI from nginx and HAProxy share.
 enum ImportedFastCGI {
     /// A directive without a safe translation.
@@ -10,7 +12,7 @@ enum ImportedFastCGI {
 
     /// Whether a regex splits a path after `.php`, such as `^(.+?\.php)(/.*)$`.
     static func isUsualPathInfoRegex(_ regex: String) -> Bool {
-        regex.contains(#/^\^\(/?\.[+*]\??\\\.php\)\(\|?\\?/?\.[+*]\|?\)\??\$$/#)
+        regex.contains(compiledOnce(#/^\^\(/?\.[+*]\??\\\.php\)\(\|?\\?/?\.[+*]\|?\)\??\$$/#))
     }
 
     /// Reports how a rule for all `.php` files behaves differently in Apus.

@@ -12,7 +12,7 @@ final class ImportedLimits {
         -> Settings
     {
         let identity: [String] = [counter, variant, YAMLWriter.renderInFlowStyle(.mapping(limit))]
-        let name: String = namesByIdentity[identity] ?? NameSanitizer.uniqueName(counter, taken: originsByName.keys)
+        let name: String = namesByIdentity[identity] ?? NameSanitizer.uniqueName(counter) { originsByName[$0] != nil }
         namesByIdentity[identity] = name
         originsByName[name] = originsByName[name] ?? origin
         return Settings(entries: [.init(key: "name", value: .text(name))] + limit.entries)

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Removes settings that Apus would reject, so that the imported configuration loads.
 ///
@@ -24,12 +25,18 @@ struct InvalidSettingRemover {
     }
 
     private func validationErrors(in config: ImportedConfig) -> [ConfigurationError] {
+        // Sites often have the same regexes.
+        var regexErrors: [String: String?] = [:]
+        func checkRegex(_ regex: String) -> String? {
+            if regexErrors[regex] == nil { regexErrors[regex] = .some(findRegexError(regex)) }
+            return regexErrors[regex] ?? nil
+        }
         do throws(ConfigurationErrors) {
             _ = try Configuration.load(
                 yaml: YAMLWriter.render(config),
                 file: "",
                 environment: environment,
-                checkRegex: findRegexError
+                checkRegex: checkRegex
             )
             return []
         } catch {
@@ -63,7 +70,7 @@ struct InvalidSettingRemover {
                 continue
             }
             let selectsBackends: Bool =
-                rest.contains(#/^(health_check(?!\.(interval|timeout|\w+_threshold))|single_active)/#)
+                rest.contains(compiledOnce(#/^(health_check(?!\.(interval|timeout|\w+_threshold))|single_active)/#))
                 || rest.hasPrefix("backends") && config.pools[index].isStrict
             if selectsBackends {
                 let position: FilePosition = FilePosition(file: firstInputFile, line: 1)
@@ -182,7 +189,7 @@ struct InvalidSettingRemover {
         func addDiagnostic(_ kind: ImportDiagnostic.Severity) -> String {
             diagnostics.add(kind, origin.directive, at: origin.position, "\(key): \(error.message)")
         }
-        let host = key.wholeMatch(of: #/match\.host\[(\d+)\]/#).flatMap { Int($0.output.1) }
+        let host = key.wholeMatch(of: compiledOnce(#/match\.host\[(\d+)\]/#)).flatMap { Int($0.output.1) }
         if let host, route.match.hosts.count > 1, route.match.hosts.indices.contains(host) {
             // Keep the route for its other hosts. A client may still be able to request the invalid one.
             route.match.hosts.remove(at: host)
@@ -220,7 +227,7 @@ struct InvalidSettingRemover {
             listener.routes[index].origin
             ?? .init(directive: error.keyPath, position: FilePosition(file: firstInputFile, line: 1))
         let problem = "\(key): \(error.message)"
-        let name = key.wholeMatch(of: #/match\.sni\[(\d+)\]/#).flatMap { Int($0.output.1) }
+        let name = key.wholeMatch(of: compiledOnce(#/match\.sni\[(\d+)\]/#)).flatMap { Int($0.output.1) }
         let names = listener.routes[index].match.serverNames
         if let name, names.count > 1, names.indices.contains(name) {
             // Remove only the invalid server name, which no client can request, and keep the route for its other names.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// The path regex and path prefix that an imported route's rewrite or redirect refers to.
 ///
@@ -16,7 +17,7 @@ extension ImportedRoute {
     /// Keeps regex capture references and prefix rewrites correct when the route's `match` is narrower than the
     /// imported directive's pattern.
     mutating func preserveRegexCaptures() {
-        let groups = referencesCaptureGroups ? pathCaptures.captureRegex : nil
+        let groups = pathCaptures.captureRegex != nil && referencesCaptureGroups ? pathCaptures.captureRegex : nil
         if let prefix = pathCaptures.replacedPrefix {
             // A prefix rewrite may need a capture group for the rest of the path. That group is numbered after those of
             // the directive's own regex, which comes first in the combined path regex.
@@ -65,7 +66,7 @@ extension ImportedRoute {
         var settings = settings
         settings["response_rules"] = nil
         return (Setting.mapping(settings).allStrings + Setting.mapping(actionSettings).allStrings).contains {
-            $0.contains(#/\$\{\d+\}/#)
+            $0.contains("${") && $0.contains(compiledOnce(#/\$\{\d+\}/#))
         }
     }
 

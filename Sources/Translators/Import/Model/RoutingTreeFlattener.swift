@@ -34,12 +34,11 @@ struct RoutingTreeFlattener {
     /// Flattens the routing steps into an equivalent first-match list of routes.
     func routes(of steps: [RoutingTreeNode]) -> [ImportedRoute] {
         var routes: [ImportedRoute] = []
-        var earlierMatches: [String: [GeneratedRouteMatch]] = [:]
+        var earlierMatches: Set<GeneratedRouteMatch> = []
         // Skip routes that are shadowed by an earlier route with the same match.
         for route in self.routes(of: steps, within: .constant(true)) {
-            let key: String = YAMLWriter.renderInFlowStyle(.mapping(route.match.settings(routeRewritesPrefix: false)))
-            guard !earlierMatches[key, default: []].contains(route.match) else { continue }
-            if route.actionSettings["redirect.scheme"] == nil { earlierMatches[key, default: []].append(route.match) }
+            guard !earlierMatches.contains(route.match) else { continue }
+            if route.actionSettings["redirect.scheme"] == nil { earlierMatches.insert(route.match) }
             routes.append(route)
         }
         // Denied TCP or UDP clients must not fall through to later routes. Remove those routes, so that the connection

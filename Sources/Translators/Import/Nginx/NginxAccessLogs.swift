@@ -11,14 +11,20 @@ struct NginxAccessLogs {
     /// Whether outputs with conditions are needed.
     private(set) var isSplit: Bool = false
     /// The directives in locations whose server writes to other targets.
-    private(set) var locationLogs: [NginxDirective] = []
+    private(set) var locationLogs: Set<NginxDirective> = []
     private let inherited: [String]
+    private var positionsByTarget: [String: Int] = [:]
+    /// The path components that all targets with a file name have in common.
+    private var sharedComponentsByName: [Substring: Set<Substring>] = [:]
 
     /// The targets that share the last output, because there are too many for one each.
     var excess: ArraySlice<String> {
         let limit: Int = Configuration.Log.maxAccessOutputs
         return targets.count > limit ? targets.dropFirst(limit - 1) : []
     }
+
+    func writes(to target: String) -> Bool { positionsByTarget[target] != nil }
+    func isExcess(_ target: String) -> Bool { positionsByTarget[target].map(excess.indices.contains) ?? false }
 
     /// The targets of each output.
     var targetsByOutput: [[String]] {
@@ -27,19 +33,23 @@ struct NginxAccessLogs {
 
     /// Returns the `access_log` directives at any depth, except those that write nothing.
     static func directives(in scope: NginxScope) -> [NginxDirective] {
-        scope.enclosingBlocks.joined().flatMap { [$0] + $0.descendants }.filter { $0.writesAccessLog }
+        scope.occurrences("access_log").filter { $0.writesAccessLog }
     }
 
     init(_ scope: NginxScope) {
         inherited = scope.peek("access_log").map(\.firstArgument)
-        let servers: [NginxDirective] = scope.enclosingBlocks.joined().filter { $0.name == "server" }
+        let servers: [NginxDirective] = scope.definitions("server")
         let lists: [[String]] = servers.compactMap { targets(of: $0) }
-        var seen: Set<String> = []
-        targets = lists.joined().filter { seen.insert($0).inserted }
+        for target in lists.joined() where positionsByTarget[target] == nil {
+            positionsByTarget[target] = targets.count
+            targets.append(target)
+            let parts: [Substring] = target.split(separator: "/")
+            sharedComponentsByName[parts.last ?? "", default: Set(parts)].formIntersection(parts)
+        }
         isSplit = targets.count > 1 || !targets.isEmpty && lists.contains([])
-        locationLogs = servers.flatMap { server in
+        for server in servers where !targets.isEmpty {
             let own: [String] = targets(of: server) ?? []
-            return server.descendants.filter { $0.writesAccessLog && !own.contains($0.firstArgument) }
+            locationLogs.formUnion(server.descendants.filter { $0.writesAccessLog && !own.contains($0.firstArgument) })
         }
     }
 
@@ -60,7 +70,7 @@ struct NginxAccessLogs {
     ///
     /// A variable's name stands in for its value.
     func destination(of target: String) -> String {
-        if excess.contains(target) {
+        if isExcess(target) {
             var name: String = "other-sites.log"
             while targets.contains(where: { $0.hasSuffix(name) }) { name = "more-" + name }
             return "/var/log/apus/" + name
@@ -68,42 +78,63 @@ struct NginxAccessLogs {
         if target == "/dev/stdout" { return "stdout" }
         if target.hasPrefix("syslog:") { return "syslog" }
         let parts: [Substring] = target.split(separator: "/")
-        let twins: [[Substring]] = targets.map { $0.split(separator: "/") }.filter { $0.last == parts.last }
-        let directories: [Substring] = parts.dropLast().filter { part in !twins.allSatisfy { $0.contains(part) } }
+        let shared: Set<Substring>? = sharedComponentsByName[parts.last ?? ""]
+        let directories: [Substring] = parts.dropLast().filter { shared?.contains($0) == false }
         let names: [Substring] =
             (isSplit && target != Self.defaultTarget ? directories : []) + [parts.last ?? "access.log"]
         return "/var/log/apus/" + names.joined(separator: "-").filter { !"${}".contains($0) }
     }
 
-    /// Returns the alternative host conditions that select a listener's requests for any of these targets.
-    func hostConditions(for selected: Set<String>, on group: NginxImporter.ListenerServers) -> [Settings] {
-        var (own, others): ([String], [String]) = ([], [])
+}
+
+/// The hosts of one listener, by the targets of their logs.
+struct NginxLoggedHosts {
+    let listener: String
+    private let defaultTargets: [String]
+    /// The exact names and wildcards, in order.
+    private var names: [String] = []
+    private var positionsByName: [String: Int] = [:]
+    private var namesByTarget: [String: [String]] = [:]
+    private var namesByWildcard: [String: [String]] = [:]
+
+    init(_ group: NginxImporter.ListenerServers, logs: NginxAccessLogs) {
+        (listener, defaultTargets) = (group.listener, logs.targets(of: group.servers[group.defaultIndex]) ?? [])
         for server in group.servers {
-            guard let targets = targets(of: server) else { continue }
+            guard let targets = logs.targets(of: server) else { continue }
             // Of two servers with one name, the first gets the requests.
-            let names: [String] = server.loggableNames.filter { !own.contains($0) && !others.contains($0) }
-            if targets.contains(where: selected.contains) { own += names } else { others += names }
+            for name in server.loggableNames where positionsByName[name] == nil {
+                positionsByName[name] = names.count
+                names.append(name)
+                for target in targets { namesByTarget[target, default: []].append(name) }
+                for suffix in name.domainSuffixes { namesByWildcard["*" + suffix, default: []].append(name) }
+            }
         }
+    }
+
+    /// The targets that get any of the listener's requests.
+    var targets: Set<String> { Set(namesByTarget.keys).union(defaultTargets) }
+
+    /// Returns the alternative host conditions that select the listener's requests for any of these targets.
+    func conditions(for targets: [String]) -> [Settings] {
+        let selected: Set<String> = Set(targets.flatMap { namesByTarget[$0] ?? [] })
+        var own: [String] = selected.sorted { positionsByName[$0] ?? 0 < positionsByName[$1] ?? 0 }
+        func isOther(_ name: String) -> Bool { positionsByName[name] != nil && !selected.contains(name) }
+        func exceptions(to pattern: String) -> [String] { namesByWildcard[pattern, default: []].filter(isOther) }
         func condition(_ hosts: [String], except excluded: [String]) -> Settings {
             var settings: Settings = Settings()
             if !hosts.isEmpty { settings.append(hosts.map(Setting.text), to: ["host"]) }
             if !excluded.isEmpty { settings.append(excluded.map(Setting.text), to: ["except_host"]) }
             return settings
         }
-        func covers(_ pattern: String, _ name: String) -> Bool {
-            pattern.hasPrefix("*") && name.hasSuffix(pattern.dropFirst())
-        }
         var conditions: [Settings] = []
-        if targets(of: group.servers[group.defaultIndex])?.contains(where: selected.contains) == true {
-            conditions = [condition([], except: others)]
-            own = own.filter { name in others.contains { covers($0, name) } }
+        if defaultTargets.contains(where: targets.contains) {
+            conditions = [condition([], except: names.filter(isOther))]
+            own = own.filter { $0.domainSuffixes.contains { isOther("*" + $0) } }
         }
-        let whole: [String] = own.filter { pattern in !others.contains { covers(pattern, $0) } }
+        let whole: [String] = own.filter { exceptions(to: $0).isEmpty }
         if !whole.isEmpty { conditions.append(condition(whole, except: [])) }
-        for pattern in own where !whole.contains(pattern) {
-            conditions.append(condition([pattern], except: others.filter { covers(pattern, $0) }))
-        }
         return conditions
+            + own.filter { !exceptions(to: $0).isEmpty }.map { condition([$0], except: exceptions(to: $0)) }
     }
 }
 

@@ -4,8 +4,15 @@ final class NginxBlockIndex {
     typealias Entry = (location: NginxLocation, index: NginxBlockIndex)
 
     let directivesByName: [String: [NginxDirective]]
+    private let block: [NginxDirective]
     /// The distinct directive names, in order of first occurrence.
-    let names: [String]
+    private let names: [String]
+    private(set) lazy var namesForHTTP: [String] = names.filter { NginxDirectiveTable.proxyTwin(of: $0) == nil }
+    /// The names, with each `fastcgi_` directive under that of its `proxy_` twin.
+    private(set) lazy var namesForFastCGI: [String] = names.map { NginxDirectiveTable.proxyTwin(of: $0) ?? $0 }
+    private(set) lazy var restrictionNames: [String] = names.filter {
+        directivesByName[$0]?.last?.isUnsupportedRestriction == true
+    }
     /// The block's `allow` and `deny` directives, in order.
     let addressRules: [NginxDirective]
     /// The block's last `root` or `alias` directive.
@@ -20,6 +27,10 @@ final class NginxBlockIndex {
         by: { $0.location.pathPattern }
     )
 
+    /// The sizes of the prefixes of locations, longest first.
+    private lazy var prefixLengths: [Int] = Set(
+        entries.filter { $0.location.isPrefix }.map { $0.location.pathPattern.utf8.count }
+    ).sorted(by: >)
     /// Sample directories for the block's locations, keyed by the location that handles them; nil stands for none.
     private(set) lazy var sampleDirectoriesByLocation: [NginxDirective?: [String]] = Dictionary(
         grouping: Set((["/"] + samplePaths).flatMap(\.nearbyDirectories)).sorted(),
@@ -29,9 +40,15 @@ final class NginxBlockIndex {
     private(set) lazy var samplePaths: [String] = samplePaths(below: "")
     /// The directives at any depth, by name.
     private(set) lazy var descendantsByName: [String: [NginxDirective]] = Dictionary(
-        grouping: directivesByName.values.joined().flatMap { [$0] + $0.descendants },
-        by: \.name
+        grouping: block.withDescendants,
+        by: { $0.name }
     )
+    /// The zones of limits, by the names of the directive and of the zone.
+    private(set) lazy var zones: [[String]: NginxDirective] = Dictionary(
+        ["limit_req_zone", "limit_conn_zone"].flatMap { directivesByName[$0] ?? [] }.map {
+            ([$0.name, $0.zoneName], $0)
+        }
+    ) { $1 }
     /// The `internal` locations that only X-Accel-Redirect can reach, since no directive leads to them.
     private(set) lazy var downloadLocations: [NginxLocation] = {
         guard descendantsByName["internal"] != nil else { return [] }
@@ -48,11 +65,16 @@ final class NginxBlockIndex {
     private var requestsByFallback: [[String]: [NginxDirective?: [String]]] = [:]
 
     init(_ block: [NginxDirective]) {
-        directivesByName = Dictionary(grouping: block, by: \.name)
-        var seen: Set<String> = []
-        names = block.map(\.name).filter { seen.insert($0).inserted }
-        addressRules = block.filter { $0.name == "allow" || $0.name == "deny" }
-        rootDirective = block.last { $0.name == "root" || $0.name == "alias" }
+        var (byName, names, addressRules): ([String: [NginxDirective]], [String], [NginxDirective]) = ([:], [], [])
+        var root: NginxDirective?
+        for directive in block {
+            if byName[directive.name] == nil { names.append(directive.name) }
+            byName[directive.name, default: []].append(directive)
+            if directive.name == "allow" || directive.name == "deny" { addressRules.append(directive) }
+            if directive.name == "root" || directive.name == "alias" { root = directive }
+        }
+        (self.block, self.directivesByName, self.names) = (block, byName, names)
+        (self.addressRules, self.rootDirective) = (addressRules, root)
     }
 
     /// The block's locations at any depth.
@@ -62,9 +84,11 @@ final class NginxBlockIndex {
     func locations(definedAs path: String) -> [NginxLocation] { locationsByPath[path, default: []].map(\.location) }
 
     func longestPrefixLocation(for path: String) -> Entry? {
-        path.indices.reversed().lazy.compactMap { end in
-            self.locationsByPath[String(path[...end])]?.first { $0.location.isPrefix }
-        }.first
+        for length in prefixLengths where length <= path.utf8.count {
+            let start: String = String(decoding: path.utf8.prefix(length), as: UTF8.self)
+            if let entry = locationsByPath[start]?.first(where: { $0.location.isPrefix }) { return entry }
+        }
+        return nil
     }
 
     /// The location that nginx selects for a path, preceded by those that enclose it.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Finds nginx's predefined variables in strings, and translates tests on them into routing conditions.
 enum NginxBuiltinVariables {
@@ -11,9 +12,27 @@ enum NginxBuiltinVariables {
 
     /// Finds each `$variable` and `${variable}` in a string.
     static func variables(in text: String) -> [(name: String, range: Range<String.Index>)] {
-        // Swift compiles a regex literal each time it is evaluated, and most strings have no variables.
-        guard text.utf8.contains(UInt8(ascii: "$")) else { return [] }
-        return text.matches(of: #/\$(?:\{(\w+)\}|(\w+))/#).map { (String($0.output.1 ?? $0.output.2 ?? ""), $0.range) }
+        guard text.contains("$") else { return [] }
+        let bytes: String.UTF8View = text.utf8
+        var found: [(name: String, range: Range<String.Index>)] = []
+        var end: String.Index = bytes.startIndex
+        func skip(_ isWanted: (UInt8) -> Bool) -> Bool {
+            guard end < bytes.endIndex, isWanted(bytes[end]) else { return false }
+            end = bytes.index(after: end)
+            return true
+        }
+        while true {
+            while skip({ $0 != UInt8(ascii: "$") }) {}
+            let start: String.Index = end
+            guard skip({ _ in true }) else { return found }
+            let hasBrace: Bool = skip { $0 == UInt8(ascii: "{") }
+            let nameStart: String.Index = end
+            while skip({
+                ($0 | 0x20) &- UInt8(ascii: "a") < 26 || $0 &- UInt8(ascii: "0") < 10 || $0 == UInt8(ascii: "_")
+            }) {}
+            let name: String = String(Substring(bytes[nameStart..<end]))
+            if !name.isEmpty, !hasBrace || skip({ $0 == UInt8(ascii: "}") }) { found.append((name, start..<end)) }
+        }
     }
 
     /// The request attribute for a variable, or nil if routes cannot match on it.
@@ -113,7 +132,7 @@ enum NginxBuiltinVariables {
             return either("SUCCESS", if: .condition(.header("x-forwarded-client-cert"), [.anything]), else: "NONE")
         // `$request_uri` includes the query string, but a path match does not. They agree only for a literal prefix, so
         // use a map for other tests.
-        case "request_uri" where pattern.kind == .exact || !pattern.text.contains(#/^\^[\w\/\-]*$/#):
+        case "request_uri" where pattern.kind == .exact || !pattern.text.contains(compiledOnce(#/^\^[\w\/\-]*$/#)):
             return conditionUsingGeneratedMap(
                 that: "$uri$is_args$args",
                 matches: expectedPattern,
@@ -135,7 +154,8 @@ enum NginxBuiltinVariables {
         }
         // nginx treats a missing header, cookie or argument as empty, but a route regex never matches a missing value.
         // Use a map if the regex matches the empty string.
-        if !isMapKey, pattern.kind == .regexSearch, name.contains(#/^(http|cookie|arg)_/#), pattern.matches("") == true
+        if !isMapKey, pattern.kind == .regexSearch, name.contains(compiledOnce(#/^(http|cookie|arg)_/#)),
+            pattern.matches("") == true
         {
             return conditionUsingGeneratedMap(that: nginxTemplate, matches: expectedPattern, in: scope, isMapKey: false)
         }

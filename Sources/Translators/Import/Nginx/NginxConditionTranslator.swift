@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Translates the condition of an nginx `if`.
 enum NginxConditionTranslator {
@@ -57,7 +58,7 @@ enum NginxConditionTranslator {
         if comparisonOperator.hasPrefix("!") {
             return .not(comparisonCondition(source, String(comparisonOperator.dropFirst()), expected, in: scope))
         }
-        if comparisonOperator == "=", expected.contains(#/\$\{?[a-z]/#) {
+        if comparisonOperator == "=", expected.contains(compiledOnce(#/\$\{?[a-z]/#)) {
             // The right-hand side of `=` must expand to a constant at import time, as `$server_name` does, because a
             // route cannot compare two variables.
             guard let constant = NginxVariableTranslator(scope: scope).translateVariables(in: expected),

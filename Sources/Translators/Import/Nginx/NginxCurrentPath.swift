@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// The path that nginx is processing: the request's original path, or the result of a `rewrite`.
 ///
@@ -30,7 +31,7 @@ struct NginxCurrentPath {
         guard template.hasSuffix("}") else { return template.hasSuffix("/") }
         // The path may end in a capture group of file extensions, such as (css|js).
         guard let regex = rewrite?.pathRegex, template.hasSuffix("${\(RegexCaptureGroups.count(in: regex))}"),
-            regex.contains(#/\(\w[\w?]*(\|\w[\w?]*)*\)\)?$/#)
+            regex.contains(compiledOnce(#/\(\w[\w?]*(\|\w[\w?]*)*\)\)?$/#))
         else { return nil }
         return false
     }

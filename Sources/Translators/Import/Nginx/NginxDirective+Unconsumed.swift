@@ -5,23 +5,29 @@ extension [NginxDirective] {
     ///
     /// `owner` is the directive that has the block.
     func unread(in owner: NginxDirective? = nil) -> [UnreadInput] {
-        let all: [NginxDirective] = self + flatMap(\.descendants) + [owner].compactMap(\.self)
-        let used: Set<String> = Set(all.filter(\.receipt.isConsumed).map(\.name))
-        return flatMap { directive -> [UnreadInput] in
-            var arguments: UnreadInput = UnreadInput(source: directive.origin, arguments: directive.unreadArguments)
-            if directive.name == "access_log", directive.arguments.contains(where: { $0.hasPrefix("if=") }) {
-                arguments.remedy = "select the lines with match in log.access.outputs"
+        lazy var used: Set<String> = Set(
+            (withDescendants + [owner].compactMap(\.self)).filter(\.receipt.isConsumed).map(\.name)
+        )
+        var inputs: [UnreadInput] = []
+        for directive in self {
+            let arguments: [String] = directive.unreadArguments
+            if !arguments.isEmpty {
+                let isConditionalLog: Bool = directive.name == "access_log" && directive.option("if") != nil
+                let remedy: String? = isConditionalLog ? "select the lines with match in log.access.outputs" : nil
+                inputs.append(UnreadInput(source: directive.origin, arguments: arguments, remedy: remedy))
             }
-            if ["server", "location", "if", "limit_except", "upstream"].contains(directive.name) {
-                return [arguments] + (directive.block?.unread(in: directive) ?? [])
+            if NginxDirective.blockNames.contains(directive.name) {
+                inputs += directive.block?.unread(in: directive) ?? []
+            } else if !directive.receipt.isConsumed, directive.needsConsumer(inBlockThatUses: used) {
+                inputs.append(UnreadInput(source: directive.origin))
             }
-            let isUnread: Bool = !directive.receipt.isConsumed && directive.needsConsumer(inBlockThatUses: used)
-            return [arguments] + (isUnread ? [UnreadInput(source: directive.origin)] : [])
         }
+        return inputs
     }
 }
 
 extension NginxDirective {
+    fileprivate static let blockNames: Set<String> = ["server", "location", "if", "limit_except", "upstream"]
     /// Directives that the importer reads by walking every block, rather than by looking them up in a scope.
     private static let walkedNames: Set<String> = NginxImporter.contentHandlerDirectives.union([
         "listen", "server_name", "set", "rewrite", "return", "break", "allow", "deny", "try_files", "access_log",
@@ -39,7 +45,7 @@ extension NginxDirective {
 
     fileprivate var unreadArguments: [String] {
         let name: String = NginxDirectiveTable.proxyTwin(of: name) ?? name
-        return ArgumentSyntax.nginx[name, default: ArgumentSyntax()].unread(
+        return ArgumentSyntax.nginx[name, default: .oneArgument].unread(
             of: arguments,
             under: NginxDirectiveTable.rulesByDirective[name] ?? NginxDirectiveTable.upstreamRules[name]
         )
@@ -54,7 +60,8 @@ extension NginxDirective {
     }
 
     /// Whether ignoring the directive may change behavior, given the names that were consumed in its block.
-    fileprivate func needsConsumer(inBlockThatUses used: Set<String>) -> Bool {
+    fileprivate func needsConsumer(inBlockThatUses names: @autoclosure () -> Set<String>) -> Bool {
+        var used: Set<String> { names() }
         if name == "error_log", arguments.count == 1 { return false }
         if isListenerOrNodeSetting { return name != "ssl_protocols" || used.contains("ssl_certificate") }
         if Self.walkedNames.contains(name) || Self.dependentPrefixes.contains(where: name.hasPrefix) { return false }

@@ -2,22 +2,41 @@
 struct NginxDirective: Hashable {
     var name: String
     /// The arguments, unquoted.
-    var arguments: [String] = []
+    var arguments: [String]
     /// The nested directives of a block directive, or nil for a simple directive.
-    var block: [NginxDirective]?
+    var block: [NginxDirective]? { didSet { descendants = block?.withDescendants ?? [] } }
+    /// All directives in the block, recursively.
+    private(set) var descendants: [NginxDirective]
     var position: FilePosition
     /// Distinguishes the copies of a `location` whose file is included more than once; nil for other directives.
     var locationID: Int?
     /// The reason for a `return` that the importer inserted to close a block.
-    var comments: [String] = []
+    var comments: [String]
     let receipt: DirectiveReceipt = DirectiveReceipt()
 
+    init(name: String, arguments: [String] = [], block: [Self]? = nil, position: FilePosition, comments: [String] = [])
+    {
+        (self.name, self.arguments, self.block) = (name, arguments, block)
+        (self.descendants, self.position, self.comments) = (block?.withDescendants ?? [], position, comments)
+    }
+
+    static func == (one: Self, other: Self) -> Bool {
+        one.position.line == other.position.line && one.locationID == other.locationID && one.name == other.name
+            && one.arguments == other.arguments && one.position.file == other.position.file && one.block == other.block
+    }
+
+    /// Leaves out the block, which may be large.
+    func hash(into hasher: inout Hasher) {
+        hasher.combine(position)
+        hasher.combine(locationID)
+        hasher.combine(arguments)
+    }
+
     /// The first argument, or an empty string.
-    var firstArgument: String { arguments.first ?? "" }
+    var firstArgument: String { arguments.isEmpty ? "" : arguments[0] }
     /// The directive's name and arguments, joined by spaces.
-    var text: String { ([name] + arguments).joined(separator: " ") }
-    /// All directives in the block, recursively.
-    var descendants: [Self] { (block ?? []).flatMap { [$0] + $0.descendants } }
+    var text: String { arguments.isEmpty ? name : name + " " + arguments.joined(separator: " ") }
+
     /// Whether the directive sends a redirect.
     var isRedirect: Bool {
         name == "return" && firstArgument.hasPrefix("3")
@@ -25,6 +44,18 @@ struct NginxDirective: Hashable {
     }
     /// The directive text and position, recorded on the routes that are generated from this directive.
     var origin: ImportedRoute.SourceDirective { ImportedRoute.SourceDirective(directive: text, position: position) }
+}
+
+extension [NginxDirective] {
+    /// Each directive, followed by those in its block.
+    var withDescendants: [NginxDirective] {
+        var all: [NginxDirective] = []
+        for directive in self {
+            all.append(directive)
+            if directive.block != nil { all += directive.descendants }
+        }
+        return all
+    }
 }
 
 /// Parses nginx's syntax.
@@ -120,6 +151,7 @@ struct NginxParser {
             case "\n":
                 currentLine += 1
                 scalarIndex += 1
+            case " ": scalarIndex += 1
             case let scalar where scalar.properties.isWhitespace: scalarIndex += 1
             case "#": while scalarIndex < scalars.count, scalars[scalarIndex] != "\n" { scalarIndex += 1 }
             case ";": return consume(.semicolon)
@@ -148,10 +180,13 @@ struct NginxParser {
 
     private mutating func readUnquotedWord() -> String {
         var word = String.UnicodeScalarView()
-        while scalarIndex < scalars.count, !" \t\n;".unicodeScalars.contains(scalars[scalarIndex]) {
+        while scalarIndex < scalars.count {
+            switch scalars[scalarIndex] {
+            case " ", "\t", "\n", ";": return String(word)
             // In a variable such as ${name} braces belong to the word.
-            if scalars[scalarIndex] == "{", word.last != "$" { break }
-            appendCharacter(into: &word)
+            case "{" where word.last != "$": return String(word)
+            default: appendCharacter(into: &word)
+            }
         }
         return String(word)
     }

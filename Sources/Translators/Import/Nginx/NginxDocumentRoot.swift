@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// An nginx `root` or `alias`, translated into a route's `files` settings.
 struct NginxDocumentRoot {
@@ -37,7 +38,7 @@ struct NginxDocumentRoot {
         if let owner, owner.isPrefix, !owner.pathPattern.hasSuffix("/"),
             environment.paths(matching: text + "/.").isEmpty,
             !environment.paths(matching: text).isEmpty
-                || [text, owner.pathPattern].allSatisfy({ $0.contains(#/\w\.[a-z]+$/#) })
+                || [text, owner.pathPattern].allSatisfy({ $0.contains(compiledOnce(#/\w\.[a-z]+$/#)) })
         {
             singleFilePath = owner.pathPattern
         }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// The `fastcgi` settings for a location with `fastcgi_pass`, which run no script that nginx would not.
 struct NginxFastCGILocation {
@@ -150,7 +151,7 @@ struct NginxFastCGILocation {
     }
 
     private func namesPHPFiles(_ location: NginxLocation?) -> Bool {
-        location?.pathPattern.contains(#/\.\]?(\((\?:)?(\w+\|)*)?php/#) == true
+        location?.pathPattern.contains(compiledOnce(#/\.\]?(\((\?:)?(\w+\|)*)?php/#)) == true
     }
 
     /// Whether requests with a path after the script reach the location.

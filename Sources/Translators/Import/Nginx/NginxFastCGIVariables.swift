@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Translates the `fastcgi_param` directives of a location, and reports the variables that scripts get differently.
 struct NginxFastCGIVariables {
@@ -39,7 +40,7 @@ struct NginxFastCGIVariables {
         guard let text = directive.arguments.dropFirst().first.flatMap({ scope.uniqueExpansion($0) }) else {
             return nil
         }
-        return text.contains("{") ? text.replacing(#/\$\{(\w+)\}(?!\w)/#) { "$\($0.output.1)" } : text
+        return text.contains("{") ? text.replacing(compiledOnce(#/\$\{(\w+)\}(?!\w)/#)) { "$\($0.output.1)" } : text
     }
 
     func withDocumentRoot(_ text: String) -> String {

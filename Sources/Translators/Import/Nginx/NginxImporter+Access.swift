@@ -94,12 +94,13 @@ extension NginxImporter {
 
     /// An access control directive in effect that has no equivalent in Apus, whatever its arguments.
     func untranslatableAccessDirective(in scope: NginxScope) -> NginxDirective? {
-        scope.directiveNames.sorted().lazy.compactMap { name -> NginxDirective? in
-            guard let last = scope.peek(name).last, last.firstArgument != "off",
-                case .denied? = NginxDirectiveTable.rule(for: name)?.resolved(forArguments: last.arguments)
-            else { return nil }
+        for name in scope.restrictionNames.sorted() {
+            guard let last = scope.peek(name).last, last.firstArgument != "off", last.isUnsupportedRestriction else {
+                continue
+            }
             return last
-        }.first
+        }
+        return nil
     }
 
     /// Translates `limit_except GET { deny all; }`, which restricts all other methods.
@@ -143,6 +144,14 @@ extension NginxScope {
 }
 
 extension NginxDirective {
+    var isUnsupportedRestriction: Bool {
+        if case .denied? = NginxDirectiveTable.rule(for: name)?.resolved(forArguments: arguments) {
+            true
+        } else {
+            false
+        }
+    }
+
     /// Matches the methods listed in a `limit_except` directive, where GET implies HEAD.
     var methodCondition: ConditionExpression {
         .condition(.method, (arguments + (arguments.contains("GET") ? ["HEAD"] : [])).map { .exact($0) })

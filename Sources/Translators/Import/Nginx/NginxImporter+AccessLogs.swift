@@ -18,10 +18,10 @@ extension NginxImporter {
         let log: NginxDirective = logs.first { $0.firstArgument == all.targets.first } ?? first
         importedConfig.settings["log.access.to"] = .text(all.destination(of: log.firstArgument))
         importedConfig.settings["log.access.format"] = accessLogFormat(of: log, in: scope)
-        var reported: Set<String> = []
+        var (reported, hasSyslog): (Set<String>, Bool) = ([], false)
         // A log that every server overrides gets no requests.
         let unused: [NginxDirective] = scope.peek("access_log").filter {
-            $0 != log && !all.targets.contains($0.firstArgument)
+            $0 != log && !all.writes(to: $0.firstArgument)
         }
         for other in logs where !unused.contains(other) {
             let (target, destination): (String, String) = (
@@ -29,7 +29,7 @@ extension NginxImporter {
             )
             guard
                 all.isSplit
-                    ? all.targets.contains(target) && !all.locationLogs.contains(other) : target == log.firstArgument
+                    ? all.writes(to: target) && !all.locationLogs.contains(other) : target == log.firstArgument
             else {
                 reportBehaviorDifference(
                     other,
@@ -41,7 +41,7 @@ extension NginxImporter {
                 reportBehaviorDifference(other, "in Apus, all access logs have one format: \(log.logFormatName)")
             }
             guard reported.insert(target).inserted, destination != "stdout" else { continue }
-            if all.excess.contains(target) {
+            if all.isExcess(target) {
                 let limit: String = "Apus has at most \(Configuration.Log.maxAccessOutputs) access logs"
                 reportBehaviorDifference(other, "\(limit), so this one shares \(destination) with others")
             } else if destination != "syslog", target.contains("$") {
@@ -52,7 +52,8 @@ extension NginxImporter {
                 )
             } else if destination != "syslog" {
                 reportBehaviorDifference(other, "the log moves to \(destination): update the programs that read it")
-            } else if reported.subtracting(all.excess).count(where: { $0.hasPrefix("syslog:") }) == 1 {
+            } else if !hasSyslog {
+                hasSyslog = true
                 importedConfig.settings["log.syslog"] = Self.syslogServer(target).settings
             } else {
                 reportBehaviorDifference(other, "Apus has one syslog server, facility and tag, and uses the first")
@@ -84,21 +85,28 @@ extension NginxImporter {
                 )
             }
         }
+        let hostsByListener: [NginxLoggedHosts] = listeners.map { NginxLoggedHosts($0, logs: all) }
+        var listenersByTarget: [String: [Int]] = [:]
+        for (index, hosts) in hostsByListener.enumerated() {
+            for target in hosts.targets { listenersByTarget[target, default: []].append(index) }
+        }
         let outputs: [Setting] = all.targetsByOutput.compactMap { targets in
             // Listeners with the same conditions share them.
             var groups: [(hosts: [Settings], listeners: [Setting])] = []
-            for group in listeners {
-                let hosts: [Settings] = all.hostConditions(for: Set(targets), on: group)
+            for listener in Set(targets.flatMap { listenersByTarget[$0] ?? [] }).sorted().map({ hostsByListener[$0] }) {
+                let hosts: [Settings] = listener.conditions(for: targets)
                 if let index = groups.firstIndex(where: { $0.hosts == hosts }) {
-                    groups[index].listeners.append(.text(group.listener))
+                    groups[index].listeners.append(.text(listener.listener))
                 } else {
-                    groups.append((hosts, [.text(group.listener)]))
+                    groups.append((hosts, [.text(listener.listener)]))
                 }
             }
             let conditions: [Setting] = groups.flatMap { group in
                 group.hosts.map { hosts -> Setting in
                     var condition: Settings = hosts
-                    if hasStreams || groups.count > 1 { condition.append(group.listeners, to: ["listener"]) }
+                    if hasStreams || group.listeners.count < listeners.count {
+                        condition.append(group.listeners, to: ["listener"])
+                    }
                     return .mapping(condition)
                 }
             }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports the nginx authentication directives, such as `auth_basic` and `auth_request`.
 
@@ -98,7 +99,8 @@ extension NginxImporter {
         }
         // Import the `proxy_set_header` directives that pass JWT claims to backends.
         for header in scope.allDirectives("proxy_set_header") where header.arguments.count == 2 {
-            guard let name = header.arguments[1].wholeMatch(of: #/\$\{?jwt_claim_(\w+)\}?/#)?.output.1 else { continue }
+            guard let name = header.arguments[1].wholeMatch(of: compiledOnce(#/\$\{?jwt_claim_(\w+)\}?/#))?.output.1
+            else { continue }
             settings[["claim_headers", header.firstArgument]] = .text(String(name))
         }
         return .key("jwt", .mapping(settings))
@@ -137,7 +139,9 @@ extension NginxImporter {
     /// Reports the headers that nginx set for the auth service, other than those that Apus sends too.
     private func reportAuthRequestHeaders(in block: [NginxDirective]) {
         let sent =
-            #/host|connection|content-length|x-real-ip|x-(forwarded|original)-(for|proto|host|port|method|ur[il])/#
+            compiledOnce(
+                #/host|connection|content-length|x-real-ip|x-(forwarded|original)-(for|proto|host|port|method|ur[il])/#
+            )
         for header in block where header.name == "proxy_set_header" {
             header.receipt.consume()
             guard header.firstArgument.lowercased().wholeMatch(of: sent) == nil else { continue }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Reports the cases in which a directive that is otherwise imported exactly, or is unneeded, behaves differently.
 extension NginxImporter {
@@ -8,7 +9,7 @@ extension NginxImporter {
     ]
 
     func reportCaveats(in main: [NginxDirective]) {
-        let all: [NginxDirective] = main + main.flatMap(\.descendants)
+        let all: [NginxDirective] = main.withDescendants
         for directive in all {
             if let advice = Self.caveat(of: directive, among: all) { reportBehaviorDifference(directive, advice) }
             if Self.deniesRawPaths(directive, among: all) {
@@ -25,7 +26,9 @@ extension NginxImporter {
 
     /// Whether an `if` or `map` looks for raw parts of `$request_uri`, and denies them directly or through a variable.
     private static func deniesRawPaths(_ directive: NginxDirective, among all: [NginxDirective]) -> Bool {
-        guard ["if", "map"].contains(directive.name), directive.text.contains("$request_uri") else { return false }
+        guard directive.name == "if" || directive.name == "map", directive.text.contains("$request_uri") else {
+            return false
+        }
         let isMap: Bool = directive.name == "map"
         guard (isMap ? directive.descendants.map(\.name) : directive.arguments).contains(where: RawPathPattern.isRaw)
         else { return false }
@@ -52,8 +55,9 @@ extension NginxImporter {
     }
 
     private static func caveat(of directive: NginxDirective, among all: [NginxDirective]) -> String? {
-        let (text, first): (String, String) = (directive.text, directive.firstArgument)
-        let size: Int = UnitConverter.parseSize(first) ?? 0
+        let first: String = directive.firstArgument
+        var text: String { directive.text }
+        var size: Int { UnitConverter.parseSize(first) ?? 0 }
         switch directive.name {
         case "user" where all.contains { $0.name != "listen" && $0.firstArgument.contains("unix:") }:
             return "the apus user needs access to the backends' Unix sockets"
@@ -84,7 +88,7 @@ extension NginxImporter {
                     ? "this root is ignored: add a route with 'files'" : nil
             }
             let hasUnderscores: Bool =
-                first.contains(#/\$http_(?!user_agent|x_forwarded)\w+_/#)
+                first.contains(compiledOnce(#/\$http_(?!user_agent|x_forwarded)\w+_/#))
                 && all.contains {
                     $0.name == "server" && $0.descendants.contains { $0.text == "underscores_in_headers on" }
                 }
@@ -96,7 +100,7 @@ extension NginxImporter {
             return directive.descendants.contains { $0.text.contains("max_conns=") && !$0.text.contains("max_conns=0") }
                 ? "if all servers are full, requests wait for queue.timeout and get 503, instead of 502 at once" : nil
         case "limit_req_zone", "limit_conn_zone":
-            return first.contains(#/^\$(http_(?!host)|cookie_)\w+$/#)
+            return first.contains(compiledOnce(#/^\$(http_(?!host)|cookie_)\w+$/#))
                 ? "requests without this key are limited by client IP, whereas nginx exempts them" : nil
         case "set" where first == "$args":
             return

@@ -203,7 +203,8 @@ extension NginxImporter {
             if !target.isGRPC { addCache(to: &route, in: scope) }
             if case .path(let expression)? = scope.captureGroups { route.pathCaptures.captureRegex = expression }
             if let path = target.path, !path.isEmpty {
-                let isVerbatim = directive.firstArgument.replacing(#/\$\{?[A-Z_]+\}?/#, with: "").contains("$")
+                let isVerbatim = directive.firstArgument.replacing(compiledOnce(#/\$\{?[A-Z_]+\}?/#), with: "")
+                    .contains("$")
                 applyProxyPassURI(to: &route, uri: path, isVerbatim: isVerbatim, location: location, in: scope)
             }
             return .route(possible.when, route)
@@ -233,7 +234,7 @@ extension NginxImporter {
         route.actionSettings["pools"] = .list(shares)
         let key = split.firstArgument
         if key.contains("remote_addr") { route.actionSettings["split_key"] = "client_ip" }
-        if let cookie = key.wholeMatch(of: #/\$\{?cookie_(\w+)\}?/#) {
+        if let cookie = key.wholeMatch(of: compiledOnce(#/\$\{?cookie_(\w+)\}?/#)) {
             route.actionSettings["split_key.cookie"] = .text(String(cookie.output.1))
         } else if route.actionSettings["split_key"] == nil,
             let text = NginxVariableTranslator(scope: scope).hashKeyTemplate(key)

@@ -68,10 +68,10 @@ extension NginxImporter {
     }
 
     /// Records that a server's directives affect no other server, and those of a location that only proxies no script.
-    func recordIsolatedGroups(ofServer block: [NginxDirective], in scope: NginxScope) {
+    func recordIsolatedGroups(of servers: [NginxDirective], in scope: NginxScope) {
         guard !scope.occurrences("fastcgi_pass").isEmpty else { return }
         func positions(_ directives: [NginxDirective]) -> Set<FilePosition> {
-            Set((directives + directives.flatMap(\.descendants)).map(\.position))
+            Set((directives.withDescendants).map(\.position))
         }
         func onlyProxies(_ directive: NginxDirective) -> Bool {
             directive.name == "location" && NginxLocation(directive).isProxied
@@ -80,10 +80,12 @@ extension NginxImporter {
                 }
         }
         let shared: Set<FilePosition> = positions(scope.enclosingBlocks.joined().filter { $0.name != "server" })
-        let proxies: [NginxDirective] = block.filter(onlyProxies)
-        // A location's own line decides which requests are left for the others.
-        let own: Set<FilePosition> = positions(block.filter { !onlyProxies($0) }).union(proxies.map(\.position))
-        importedConfig.isolatedGroups += [own.subtracting(shared), positions(proxies).subtracting(shared)]
+        for block in servers.compactMap(\.block) {
+            let proxies: [NginxDirective] = block.filter(onlyProxies)
+            // A location's own line decides which requests are left for the others.
+            let own: Set<FilePosition> = positions(block.filter { !onlyProxies($0) }).union(proxies.map(\.position))
+            importedConfig.isolatedGroups += [own, positions(proxies)].map { $0.filter { !shared.contains($0) } }
+        }
     }
 
 }

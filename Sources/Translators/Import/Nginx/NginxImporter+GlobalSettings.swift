@@ -9,8 +9,7 @@ extension NginxImporter {
         if importedConfig.settings["log.level"] == "error" || importedConfig.settings["log.level"] == "info" {
             importedConfig.settings["log.level"] = nil
         }
-        let all: [NginxDirective] = scope.enclosingBlocks.joined().flatMap { [$0] + $0.descendants }
-        for log in all where log.name == "error_log" && !["stderr", "/dev/stderr"].contains(log.firstArgument) {
+        for log in scope.occurrences("error_log") where !["stderr", "/dev/stderr"].contains(log.firstArgument) {
             reportBehaviorDifference(log, "Apus logs errors to standard error, which systemd sends to the journal")
         }
         readAccessLogs(scope)

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports request and response headers.
 
@@ -33,7 +34,7 @@ extension NginxImporter {
             let certain = scope.uniqueExpansion(value, keepsMapVariables: true) ?? value
             if Self.hopByHopHeaders.contains(name) { continue }
             if Self.isSetByApus(name, to: certain, in: scope) {
-                if certain.contains(#/^\$(http|proxy)_x_forwarded/#) {
+                if certain.hasPrefix("$http_x_forwarded") || certain.hasPrefix("$proxy_x_forwarded") {
                     importedConfig.passesForwardedHeaders = true
                     importedConfig.implicitlyUsedHeaders.insert(name)
                 }
@@ -76,7 +77,7 @@ extension NginxImporter {
             guard directive.arguments.count == 2, let header = ForwardingRule.Header(name: directive.firstArgument),
                 let value = scope.uniqueExpansion(directive.arguments[1], keepsMapVariables: true),
                 Self.isSetByApus(directive.firstArgument.lowercased(), to: value, in: scope),
-                !value.contains(#/^\$(http|proxy)_x_/#)
+                !value.hasPrefix("$http_x_"), !value.hasPrefix("$proxy_x_")
             else { return nil }
             return ForwardingRule(
                 header: header,
@@ -156,7 +157,7 @@ extension NginxImporter {
     }
 
     private func remoteUserTemplate(_ value: String, userHeaderName: String, in scope: NginxScope) -> String? {
-        let marked = value.replacing(#/\$\{?remote_user\}?/#) { _ in
+        let marked = value.replacing(compiledOnce(#/\$\{?remote_user\}?/#)) { _ in
             "$http_\(userHeaderName.lowercased().replacing("-", with: "_"))"
         }
         return NginxVariableTranslator(scope: scope).translateVariables(in: marked)

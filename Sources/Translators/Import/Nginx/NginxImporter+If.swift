@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports `if` blocks.
 
@@ -182,14 +183,16 @@ extension NginxImporter {
     /// The operator of a file test, such as `!-f`, and the file's name; nil for other conditions and for denials of existing files.
     private func fileTest(of directive: NginxDirective, in scope: NginxScope) -> (test: String, file: String)? {
         guard let words = NginxConditionTranslator.conditionTokens(of: directive), words.count == 2,
-            words[0].contains(#/^!?-[fdex]$/#), !directive.deniesExistingFiles
+            words[0].contains(compiledOnce(#/^!?-[fdex]$/#)), !directive.deniesExistingFiles
         else {
             return nil
         }
         let root =
             scope.lastDirective("root").map { RouteMatchBuilder.withoutTrailingSlash(resolvePath($0.firstArgument)) }
             ?? "$document_root"
-        let file = scope.uniqueExpansion(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
+        let file =
+            scope.uniqueExpansion(words[1])?.replacing(compiledOnce(#/\$\{?document_root\}?/#)) { _ in root }
+            ?? words[1]
         return (words[0], file)
     }
 

@@ -16,7 +16,7 @@ extension NginxImporter {
     }
 
     private func rateLimit(_ limit: NginxDirective, in scope: NginxScope) -> Settings? {
-        guard let zone = scope.definitions("limit_req_zone").last(where: { $0.zoneName == limit.zoneName }),
+        guard let zone = scope.zone("limit_req_zone", named: limit.zoneName),
             let rate = zone.option("rate"), let requests = Int(rate.prefix(while: \.isNumber)), requests > 0
         else {
             diagnostics.add(.unprotected, limit.origin, "undefined limit_req_zone; set rate_limit")
@@ -141,14 +141,13 @@ extension NginxImporter {
     ///
     /// `unit` is what the limit counts: `connections`, or `sessions` for UDP.
     func clientLimitSetting(in scope: NginxScope, limitUnit unit: String = "connections") -> Setting? {
-        let zones = scope.definitions("limit_conn_zone")
         var found: Settings?
         for limit in scope.allDirectives("limit_conn")
         where limit.arguments.count == 2 && !scope.isOn("limit_conn_dry_run") {
-            if unit == "connections", scope.enclosingBlocks.joined().contains(where: { $0.name == "location" }) {
+            if unit == "connections", !scope.peek("location").isEmpty {
                 reportRejectionStatus(setBy: "limit_conn_status", for: limit, in: scope)
             }
-            let zone = zones.last { $0.zoneName == limit.firstArgument }
+            let zone = scope.zone("limit_conn_zone", named: limit.firstArgument)
             guard let key = zone?.firstArgument.filter({ !"${}".contains($0) }) else {
                 diagnostics.add(
                     .unprotected,
@@ -202,5 +201,5 @@ extension NginxDirective {
         arguments.first { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
     }
 
-    fileprivate var zoneName: String { String(option("zone")?.prefix { $0 != ":" } ?? "") }
+    var zoneName: String { String(option("zone")?.prefix { $0 != ":" } ?? "") }
 }

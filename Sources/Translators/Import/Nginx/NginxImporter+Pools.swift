@@ -283,7 +283,8 @@ extension NginxImporter {
         guard let backends = pool.settings["backends"]?.elements, backends.count == 1 else { return true }
         guard let address = backends[0].text ?? backends[0].settings["address"]?.text else { return true }
         // A hostname may resolve to several addresses.
-        return !address.hasPrefix("unix:") && !address.hasPrefix("localhost:") && address.contains(#/^[a-zA-Z_$]/#)
+        return !address.hasPrefix("unix:") && !address.hasPrefix("localhost:")
+            && address.first.map { $0.isLetter || $0 == "_" || $0 == "$" } == true
     }
 
     private func poolName(for target: NginxProxyPassTarget) -> String {

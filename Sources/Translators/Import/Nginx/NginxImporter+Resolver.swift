@@ -5,7 +5,7 @@ import ApusConfiguration
 extension NginxImporter {
     /// Imports the DNS servers that nginx queries at run time.
     func readResolver(in mainContext: [NginxDirective]) {
-        let all = mainContext.flatMap { [$0] + $0.descendants }
+        let all = mainContext.withDescendants
         guard let resolver = all.first(where: { $0.name == "resolver" }) else { return }
         // nginx uses `resolver` only for names resolved at run time. It resolves other names at startup with the system
         // resolver.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports response settings: error pages, compression, and Location and cookie rewriting.
 
@@ -46,7 +47,7 @@ extension NginxImporter {
                     ?? (intercepts || code >= 494 || [400, 401, 408, 413, 429].contains(code)
                         || servesStaticFiles && 403...416 ~= code)
             }
-            let isURL: Bool = page.contains(#/^https?:\/\/[^$]*$/#)
+            let isURL: Bool = page.contains(compiledOnce(#/^https?:\/\/[^$]*$/#))
             let path: String? = errorPageFile(page, in: scope)
             if !possible.isEmpty, let inline = inlineErrorPage(page, in: scope),
                 possible.allSatisfy({ $0 >= 400 && !(494...497 ~= $0) })
@@ -184,7 +185,7 @@ extension NginxImporter {
             }
             guard rules.count == 1, !hasAccessRules(in: inner, missingFrom: NginxScope(enclosingBlocks: [])),
                 let file = rules[0].text.wholeMatch(
-                    of: #/(?:rewrite \^?(?:\(?\.\*\)?\$?)?|try_files) (\/\S+) (?:break|=\d+)/#
+                    of: compiledOnce(#/(?:rewrite \^?(?:\(?\.\*\)?\$?)?|try_files) (\/\S+) (?:break|=\d+)/#)
                 )
             else { return nil }
             return errorPageFile(String(file.output.1), in: NginxScope(enclosingBlocks: [inner.peek("root")]))

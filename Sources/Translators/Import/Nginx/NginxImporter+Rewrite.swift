@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports `rewrite` as redirects and path rewrites.
 
@@ -14,7 +15,8 @@ extension NginxImporter {
         if directive.isRewriteToRequestURI, block.contains(where: { block.proxyPassPathPrefix(after: $0) != nil }) {
             return []
         }
-        let isRedirect = ["redirect", "permanent"].contains(flag) || words[1].contains(#/^(https?|\$scheme):/#)
+        let isRedirect =
+            ["redirect", "permanent"].contains(flag) || words[1].contains(compiledOnce(#/^(https?|\$scheme):/#))
         let prefix = isRedirect ? nil : block.proxyPassPathPrefix(after: directive)
         var rewrite = SimplifiedPathRewrite(words[0], (prefix ?? "") + words[1])
         var inner = scope

@@ -1,3 +1,5 @@
+import Base
+
 // nginx runs directives one after the other on a changing request. An Apus route sees only the original request.
 
 extension NginxImporter {
@@ -23,7 +25,7 @@ extension NginxImporter {
         }
         var readers = scope.allDirectives("proxy_set_header") + scope.allDirectives("add_header")
         if location != nil {
-            readers += block.filter { ["if", "return"].contains($0.name) }.flatMap { [$0] + $0.descendants }
+            readers += block.filter { ["if", "return"].contains($0.name) }.withDescendants
         }
         var changed: Set = ["uri", "document_uri"]
         let changesQuery = rewrite.arguments[1].contains("?")
@@ -49,7 +51,8 @@ extension NginxImporter {
 
     /// Reports a `proxy_pass` that uses its location's capture groups after another regex may have reset them.
     func reportOverwrittenCaptures(in block: [NginxDirective], scope: NginxScope) {
-        guard let pass = block.last(where: { $0.name == "proxy_pass" }), pass.text.contains(#/\$\d/#) else { return }
+        guard let pass = block.last(where: { $0.name == "proxy_pass" }), pass.text.contains(compiledOnce(#/\$\d/#))
+        else { return }
         let runsRegex = block.contains { directive in
             directive.name == "rewrite"
                 || directive.name == "if"

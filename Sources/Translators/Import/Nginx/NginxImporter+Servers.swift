@@ -14,6 +14,7 @@ extension NginxImporter {
     func readServers(_ servers: [NginxDirective], _ scope: NginxScope) -> [ListenerServers] {
         var addresses: [String] = []
         var entries: [String: [ServerListenPair]] = [:]
+        recordIsolatedGroups(of: servers, in: scope)
         for server in servers {
             let steps = steps(ofServer: server, in: scope)
             for listen in Self.listenDirectives(server) {
@@ -100,10 +101,8 @@ extension NginxImporter {
             diagnostics.addGeneral("Apus forwards the Host header with its port; nginx's $host omits it.")
         }
         let others = entries.enumerated().filter { $0.offset != main }.map(\.element)
-        let ordered = others.enumerated().sorted { one, other in
-            let ranks = [one, other].map { Self.serverNamePrecedence(of: $0.element.server) }
-            return ranks[0] != ranks[1] ? ranks[0] < ranks[1] : one.offset < other.offset
-        }
+        let ranks: [Int] = others.map { Self.serverNamePrecedence(of: $0.server) }
+        let ordered = others.enumerated().sorted { (ranks[$0.offset], $0.offset) < (ranks[$1.offset], $1.offset) }
         var steps = ordered.compactMap { _, entry in
             Self.hostCondition(of: entry.server).map { RoutingTreeNode.group($0, entry.steps) }
         }
@@ -139,12 +138,16 @@ extension NginxImporter {
 
     /// Steps for the exact names that a wildcard or regex of an earlier server would otherwise take.
     private static func exactNameSteps(of entries: [ServerListenPair]) -> [RoutingTreeNode] {
-        var earlier: [StringMatchPattern] = []
+        var (suffixes, others): (Set<String>, [StringMatchPattern]) = ([], [])
         return entries.compactMap { entry in
             guard case .condition(let host)? = hostCondition(of: entry.server) else { return nil }
-            defer { earlier += host.patterns.filter { $0.kind != .exact } }
             let taken: [StringMatchPattern] = host.patterns.filter { name in
-                name.kind == .exact && earlier.contains { $0.matches(name.text) == true }
+                name.kind == .exact
+                    && (!suffixes.isEmpty && name.text.domainSuffixes.contains(where: suffixes.contains)
+                        || others.contains { $0.matches(name.text) == true })
+            }
+            for pattern in host.patterns where pattern.kind != .exact {
+                if pattern.kind == .suffix { suffixes.insert(pattern.text) } else { others.append(pattern) }
             }
             return taken.isEmpty ? nil : .group(.condition(.host, taken), entry.steps)
         }
@@ -275,11 +278,11 @@ extension NginxImporter {
 
     private func listenerTLSSettings(_ entries: [ServerListenPair], _ scope: NginxScope) -> Settings {
         var tls = Settings()
-        var certificates: [Setting] = []
+        var (certificates, seen): ([Setting], Set<Setting>) = ([], [])
         let clients = entries.map { clientCertificateSettings(of: $0, defaultServer: entries[0], scope) }
         for entry in entries {
             for pair in self.certificates(in: scope.entering(entry.server.block ?? []))
-            where !certificates.contains(pair) {
+            where seen.insert(pair).inserted {
                 certificates.append(pair)
             }
         }

@@ -6,7 +6,6 @@ extension NginxImporter {
     /// Translates a `server` block into routing steps.
     func steps(ofServer server: NginxDirective, in enclosingScope: NginxScope) -> [RoutingTreeNode] {
         let block = server.block ?? []
-        recordIsolatedGroups(ofServer: block, in: enclosingScope)
         var scope = enclosingScope.entering(block)
         for name in block.filter({ $0.name == "server_name" }).flatMap(\.arguments) where name.hasPrefix("~") {
             scope.defineVariables(forNamedGroupsIn: "(?i)" + name.dropFirst(), matchedAgainst: "${host}")

@@ -40,7 +40,7 @@ struct NginxIncludeExpander {
         }
         baseDirectory = NginxBaseDirectory(inputs: parsed)
         for file in files { reportConfigurationDump(file) }
-        hasMissingInclude = parsed.flatMap(\.directives).flatMap { [$0] + $0.descendants }.contains {
+        hasMissingInclude = parsed.flatMap(\.directives).withDescendants.contains {
             $0.name == "include" && !Self.isGlob($0.firstArgument) && isMissing(resolve($0.firstArgument))
         }
 
@@ -166,8 +166,10 @@ struct NginxIncludeExpander {
 
     /// Reports the output of `nginx -T`, in which the included files follow the main file.
     private mutating func reportConfigurationDump(_ file: SourceFile) {
-        let headings: Int = file.text.split(whereSeparator: \.isNewline).count {
-            $0.hasPrefix("# configuration file ") && $0.hasSuffix(":")
+        let start: String = "# configuration file "
+        guard file.text.contains(start) else { return }
+        let headings: Int = file.text.lazyLines.count {
+            $0.hasPrefix(start) && $0.hasSuffix(":")
         }
         guard headings > 1 else { return }
         let advice: String =

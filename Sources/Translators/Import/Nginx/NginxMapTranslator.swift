@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Translates `map` and `geo` blocks into Apus maps.
 enum NginxMapTranslator {
@@ -67,7 +68,8 @@ enum NginxMapTranslator {
     static func ignoresQuery(_ map: NginxDirective) -> Bool {
         map.firstArgument == "$request_uri"
             && !(map.block ?? []).contains { entry in
-                entry.name.hasPrefix("~") ? entry.name.contains(#/\\\?|\[[^\]]*\?|[=&]/#) : entry.name.contains("?")
+                entry.name.hasPrefix("~")
+                    ? entry.name.contains(compiledOnce(#/\\\?|\[[^\]]*\?|[=&]/#)) : entry.name.contains("?")
             }
     }
 

@@ -1,3 +1,5 @@
+import Base
+
 /// The target of a `proxy_pass`.
 struct NginxProxyPassTarget {
     /// Whether the backend uses TLS.
@@ -26,14 +28,16 @@ struct NginxProxyPassTarget {
             return
         }
         var end = rest.firstIndex { $0 == "/" || $0 == "?" } ?? rest.endIndex
-        for name in ["$request_uri", "$uri"] {
+        for name in ["$request_uri", "$uri"] where rest.contains(name) {
             if let range = rest.firstRange(of: name), range.lowerBound < end { end = range.lowerBound }
         }
         authority = String(rest[..<end])
         path = end == rest.endIndex ? nil : String(rest[end...])
+        guard !authority.isEmpty else { return nil }
+        guard authority.contains("$") else { return }
         // Treat an uppercase variable as an environment variable, as the nginx configuration templates of container images do.
-        authority = authority.replacing(#/\$\{?([A-Z][A-Z0-9_]*)\}?/#) { "${env:\($0.output.1)|backend}" }
-        guard !authority.isEmpty, !authority.replacing("${env:", with: "").contains("$") else { return nil }
+        authority = authority.replacing(compiledOnce(#/\$\{?([A-Z][A-Z0-9_]*)\}?/#)) { "${env:\($0.output.1)|backend}" }
+        guard !authority.replacing("${env:", with: "").contains("$") else { return nil }
     }
 
     /// The Host header that nginx sends by default, without the default port of the scheme.
@@ -53,7 +57,11 @@ struct NginxProxyPassTarget {
         if authority.hasPrefix("${env:"), authority.hasSuffix("|backend}") {
             return authority.dropLast() + ":\(defaultPort)}"
         }
-        let hasPort = authority.last?.isNumber ?? false && authority.contains(#/(\]|^[^:]*):[0-9]+$/#)
+        let hasPort: Bool =
+            authority.lastIndex(of: ":").map { colon in
+                let host: String = String(authority[..<colon])
+                return UInt(authority[colon...].dropFirst()) != nil && (host.hasSuffix("]") || !host.contains(":"))
+            } ?? false
         if hasPort || authority.contains("}:") { return authority }
         return "\(authority):\(defaultPort)"
     }

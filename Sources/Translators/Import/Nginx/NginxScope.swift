@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// The context of an nginx block: its directives, those of enclosing blocks, and variables.
 struct NginxScope {
@@ -130,21 +131,29 @@ struct NginxScope {
     ///
     /// Consumes them and those that they override.
     func allDirectives(_ name: String) -> [NginxDirective] {
-        for directive in definitions(name) { directive.receipt.consume() }
-        return peek(name)
+        let effective: [NginxDirective] = peek(name)
+        if !effective.isEmpty { for directive in definitions(name) { directive.receipt.consume() } }
+        return effective
     }
 
     /// The effective directives with this name, for callers that do not translate them.
     func peek(_ name: String) -> [NginxDirective] {
         let name: String = writtenName(of: name)
-        for index in blockIndexes.reversed() {
-            if let directives = index.directivesByName[name] { return directives }
+        var depth: Int = blockIndexes.count
+        while depth > 0 {
+            depth -= 1
+            if let directives = blockIndexes[depth].directivesByName[name] { return directives }
         }
         return []
     }
 
     /// The directives with this name anywhere in the outermost block.
     func occurrences(_ name: String) -> [NginxDirective] { blockIndexes.first?.descendantsByName[name] ?? [] }
+
+    /// The definition of a zone by `limit_req_zone` or `limit_conn_zone`.
+    func zone(_ kind: String, named name: String) -> NginxDirective? {
+        blockIndexes.compactMap { $0.zones[[kind, name]] }.last
+    }
 
     /// The effective `allow` and `deny` directives, in order.
     var addressRules: [NginxDirective] { blockIndexes.last { !$0.addressRules.isEmpty }?.addressRules ?? [] }
@@ -153,11 +162,10 @@ struct NginxScope {
     var rootDirective: NginxDirective? { blockIndexes.last { $0.rootDirective != nil }?.rootDirective }
 
     /// The names of the directives in all enclosing blocks, outermost first.
-    var directiveNames: [String] {
-        let names: [String] = blockIndexes.flatMap(\.names)
-        guard readsFastCGI else { return names.filter { NginxDirectiveTable.proxyTwin(of: $0) == nil } }
-        return names.map { NginxDirectiveTable.proxyTwin(of: $0) ?? $0 }
-    }
+    var directiveNames: [String] { blockIndexes.flatMap { readsFastCGI ? $0.namesForFastCGI : $0.namesForHTTP } }
+
+    /// The names of the directives in all enclosing blocks that may be unsupported access restrictions.
+    var restrictionNames: [String] { blockIndexes.flatMap { $0.restrictionNames } }
 
     /// The name under which a directive is written for the scope's kind of backend.
     private func writtenName(of name: String) -> String {
@@ -168,15 +176,17 @@ struct NginxScope {
 
     /// The directives with this name in all enclosing blocks, outermost first.
     func definitions(_ name: String) -> [NginxDirective] {
-        blockIndexes.flatMap { $0.directivesByName[writtenName(of: name)] ?? [] }
+        peek(name).isEmpty ? [] : blockIndexes.flatMap { $0.directivesByName[writtenName(of: name)] ?? [] }
     }
 
     /// The effective nginx directive with this name: its last occurrence in the innermost block that has one.
     ///
     /// Consumes it and those that it overrides in enclosing blocks.
     func lastDirective(_ name: String) -> NginxDirective? {
+        let effective: [NginxDirective] = peek(name)
+        guard !effective.isEmpty else { return nil }
         for index in blockIndexes { index.directivesByName[writtenName(of: name)]?.last?.receipt.consume() }
-        return peek(name).last
+        return effective.last
     }
 
     /// The `try_files` of the innermost block: inner blocks do not inherit it.
@@ -202,7 +212,8 @@ struct NginxScope {
         let new = possibleExpansions(of: replacingCapturesWithVariables(directive.arguments[1])).map {
             // The client's query goes by its other name, so that the new value does not refer to itself.
             let text: String =
-                name == "args" ? $0.text.replacing(#/\$(\{args\}|args(?!\w))/#, with: "${query_string}") : $0.text
+                name == "args"
+                ? $0.text.replacing(compiledOnce(#/\$(\{args\}|args(?!\w))/#), with: "${query_string}") : $0.text
             return ConditionalValue(text: text, when: .all([condition, $0.when]))
         }
         let all =
@@ -218,7 +229,7 @@ struct NginxScope {
     /// Replaces `$1`, `$2` and so on with generated variables that keep their values after a later regex match.
     private mutating func replacingCapturesWithVariables(_ text: String) -> String {
         guard let captureGroups else { return text }
-        let numbers = Set(text.matches(of: #/\$\{?(\d)\}?/#).map { String($0.output.1) })
+        let numbers = Set(text.matches(of: compiledOnce(#/\$\{?(\d)\}?/#)).map { String($0.output.1) })
         return numbers.sorted().reduce(text) { text, groupNumber in
             let variable = "group_\(generatedMapNamesByVariable.count)"
             generatedMapNamesByVariable[variable] = captureGroups.mapName(of: groupNumber, in: generatedMaps)
@@ -258,7 +269,8 @@ struct NginxScope {
             mapsByVariable = NginxMapTranslator.translateAll(in: block, self)
             // Regex captures are unknown at import time, so a map that uses them is evaluated at run time.
             for name in mapsByVariable.keys
-            where possibleValuesByVariable[name]?.contains(where: { $0.text.contains(#/\$\d/#) }) ?? false {
+            where possibleValuesByVariable[name]?.contains(where: { $0.text.contains(compiledOnce(#/\$\d/#)) }) ?? false
+            {
                 possibleValuesByVariable[name] = nil
             }
         }
@@ -331,7 +343,8 @@ struct NginxScope {
             guard let values = possibleValuesByVariable[name] else { return false }
             return !keepsMapVariables || mapName(of: name) == nil || values.count == 1
         }
-        guard let use = NginxBuiltinVariables.firstVariable(in: text, where: shouldExpand),
+        guard !possibleValuesByVariable.isEmpty,
+            let use = NginxBuiltinVariables.firstVariable(in: text, where: shouldExpand),
             let known = possibleValuesByVariable[use.name]
         else {
             return [ConditionalValue(text: text, when: .constant(true))]

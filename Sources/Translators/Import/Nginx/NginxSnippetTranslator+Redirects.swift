@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 
 // Translates the redirects of a snippet.
 
@@ -56,12 +57,13 @@ extension NginxSnippetTranslator {
             let written = replacingIngressNginxVariables(in: withRequestHost(words[1]))
         else { return nil }
         let flag: String = words.dropFirst(2).first ?? ""
-        guard ["redirect", "permanent"].contains(flag) || written.contains(#/^(https?|\$scheme):\/\//#) else {
+        guard ["redirect", "permanent"].contains(flag) || written.contains(compiledOnce(#/^(https?|\$scheme):\/\//#))
+        else {
             return nil
         }
         let rewrite: SimplifiedPathRewrite = SimplifiedPathRewrite(words[0], written)
         // A capture right after the host is the path. As a separate path, it keeps the query without needing a map.
-        let target: String = rewrite.targetPath.replacing(#/(:\/\/[^\/?]*[^\/?.:\-])(\$\d\??)$/#) {
+        let target: String = rewrite.targetPath.replacing(compiledOnce(#/(:\/\/[^\/?]*[^\/?.:\-])(\$\d\??)$/#)) {
             "\($0.output.1)/\($0.output.2)"
         }
         var translator: NginxVariableTranslator = NginxVariableTranslator(scope: NginxScope(enclosingBlocks: []))
@@ -71,7 +73,7 @@ extension NginxSnippetTranslator {
                 .actionSettings,
             !Setting.mapping(action).allStrings.contains(where: { $0.contains("${map:") })
         else { return nil }
-        let needsRegex: Bool = rewrite.condition != .constant(true) || target.contains(#/\$\{?\d/#)
+        let needsRegex: Bool = rewrite.condition != .constant(true) || target.contains(compiledOnce(#/\$\{?\d/#))
         return Redirect(pathRegex: needsRegex ? rewrite.pathRegex : nil, action: action)
     }
 

@@ -161,12 +161,12 @@ package enum NginxSnippetTranslator {
     static func replacingIngressNginxVariables(in text: String) -> String? {
         guard text.utf8.count <= snippetLimits.bytes else { return nil }
         guard text.contains("$") else { return text }
-        guard !text.replacing(#/\$\{\w+\}/#, with: " ").contains("${") else { return nil }
+        guard !text.replacing(compiledOnce(#/\$\{\w+\}/#), with: " ").contains("${") else { return nil }
         let names = [
             "best_http_host": "http_host", "req_id": "request_id", "pass_access_scheme": "scheme",
             "the_real_ip": "remote_addr", "pass_port": "server_port",
         ]
-        return text.replacing(#/\$(\w+)/#) { match in "$\(names[String(match.1)] ?? String(match.1))" }
+        return text.replacing(compiledOnce(#/\$(\w+)/#)) { match in "$\(names[String(match.1)] ?? String(match.1))" }
     }
 }
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Translates strings with nginx variables into Apus templates.
 struct NginxVariableTranslator {
@@ -74,7 +75,7 @@ struct NginxVariableTranslator {
     /// The string as a hash or rate limit key, or nil if it is not usable as one.
     func hashKeyTemplate(_ text: String) -> String? {
         // Approximate the raw request URI with the path and query.
-        let text = text.replacing(#/\$\{?request_uri\}?/#) { _ in "$uri?$args" }
+        let text = text.replacing(compiledOnce(#/\$\{?request_uri\}?/#)) { _ in "$uri?$args" }
         return translateVariables(in: text).flatMap {
             $0.contains("${") && !$0.contains("${request_id}") && !$0.contains("${time:") ? $0 : nil
         }
@@ -134,7 +135,8 @@ struct NginxVariableTranslator {
 
     /// The auth response header that an `auth_request_set` reads, if any.
     static func authResponseHeader(readBy authRequestSet: NginxDirective) -> String? {
-        let name = authRequestSet.arguments.last?.wholeMatch(of: #/\$\{?upstream_http_(\w+)\}?/#)?.output.1
+        let name = authRequestSet.arguments.last?.wholeMatch(of: compiledOnce(#/\$\{?upstream_http_(\w+)\}?/#))?.output
+            .1
         return name.flatMap { $0 == "set_cookie" ? nil : String($0).replacing("_", with: "-") }
     }
 
@@ -216,7 +218,7 @@ struct NginxVariableTranslator {
     private static func urlComponents(of target: String) -> (
         scheme: String?, host: String?, port: String?, path: String
     ) {
-        let target = target.replacing(#/\$\{(request_uri|uri|scheme)\}(?!\w)/#) { "$\($0.output.1)" }
+        let target = target.replacing(compiledOnce(#/\$\{(request_uri|uri|scheme)\}(?!\w)/#)) { "$\($0.output.1)" }
         guard let sign = target.firstRange(of: "://"),
             ["http", "https", "$scheme"].contains(String(target[..<sign.lowerBound]))
         else { return (nil, nil, nil, target) }

@@ -4,6 +4,8 @@
 /// an option with N values, `name:*` for one that takes all remaining words, `#` for any number, and `*` for any word
 /// without `=`. A count of `*` consumes all arguments. A directive without a syntax has one argument.
 struct ArgumentSyntax {
+    static let oneArgument: Self = Self()
+
     private let count: Int
     private var valueCountsByOption: [Substring: Int] = [:]
 
@@ -17,6 +19,7 @@ struct ArgumentSyntax {
 
     /// Returns the arguments that are left over, or none if the rule does not translate the directive.
     func unread(of arguments: [String], under rule: DirectiveImportRule?) -> [String] {
+        guard arguments.count > count else { return [] }
         switch rule?.resolved(forArguments: arguments) {
         case .handled, .mappedKey: break
         default: return []

@@ -134,6 +134,12 @@ struct DirectiveValueConverter: Sendable {
 
 /// Parses and formats durations and sizes.
 enum UnitConverter {
+    /// The milliseconds in each unit.
+    private static let timeUnits: [Substring: Double] = [
+        "us": 0.001, "ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000,
+        "M": 2_592_000_000, "y": 31_536_000_000,
+    ]
+    private static let sizeUnits: [String: Int] = ["": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30]
     /// The longest timeout, which replaces a disabled one.
     static let maxTimeout: Setting = .text(maxTimeoutText)
     static let maxTimeoutText: String = "\(Int(ClosedRange<Duration>.validTimeouts.upperBound / .seconds(3_600)))h"
@@ -142,18 +148,15 @@ enum UnitConverter {
     ///
     /// `defaultUnitMilliseconds` is the default unit in milliseconds.
     static func parseMilliseconds(_ text: String, defaultUnitMilliseconds: Double) -> Int? {
-        let units = [
-            "us": 0.001, "ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000,
-            "M": 2_592_000_000, "y": 31_536_000_000, "": defaultUnitMilliseconds,
-        ]
         var rest = text.filter { !$0.isWhitespace }[...]
         guard !rest.isEmpty else { return nil }
         var sum = 0.0
         while !rest.isEmpty {
             let digits = rest.prefix { $0.isNumber || $0 == "." }
             let name = rest[digits.endIndex...].prefix(while: \.isLetter)
-            guard let number = Double(digits), let defaultUnitMilliseconds = units[String(name)] else { return nil }
-            sum += number * defaultUnitMilliseconds
+            guard let number = Double(digits), let unit = name.isEmpty ? defaultUnitMilliseconds : timeUnits[name]
+            else { return nil }
+            sum += number * unit
             rest = rest[name.endIndex...]
         }
         return sum < 1e12 ? Int(sum.rounded(.up)) : nil
@@ -163,7 +166,7 @@ enum UnitConverter {
     ///
     /// `15min` is read as `15m`.
     static func parseHAProxyMilliseconds(_ text: String) -> Int? {
-        let unit = text.prefixMatch(of: #/\d+(?:us|ms|[smhd])/#).map { String($0.output) }
+        let unit = text.prefixMatch(of: compiledOnce(#/\d+(?:us|ms|[smhd])/#)).map { String($0.output) }
         return parseMilliseconds(unit ?? text, defaultUnitMilliseconds: 1)
     }
 
@@ -188,8 +191,8 @@ enum UnitConverter {
     /// Parses a size such as `10m`, `512k` or `1048576` into bytes.
     static func parseSize(_ text: String) -> Int? {
         let digits = text.prefix(while: \.isNumber)
-        let units = ["": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30]
-        guard let number = Int(digits), number < 1 << 30, let unit = units[text.dropFirst(digits.count).lowercased()]
+        guard let number = Int(digits), number < 1 << 30,
+            let unit = sizeUnits[text.dropFirst(digits.count).lowercased()]
         else { return nil }
         return number * unit
     }

@@ -26,7 +26,9 @@ enum YAMLKeyOrder {
 
     /// Sorts settings into the standard YAML key order, or leaves them unchanged if any key is not in `orderedKeys`.
     static func sorted(_ settings: Settings) -> Settings {
-        guard settings.entries.allSatisfy({ positionsByKey[$0.key] != nil }) else { return settings }
+        guard settings.entries.count > 1, settings.entries.allSatisfy({ positionsByKey[$0.key] != nil }) else {
+            return settings
+        }
         return Settings(
             entries: settings.entries.sorted { positionsByKey[$0.key, default: 0] < positionsByKey[$1.key, default: 0] }
         )

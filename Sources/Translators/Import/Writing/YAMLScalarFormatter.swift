@@ -30,8 +30,6 @@ enum YAMLScalarFormatter {
         guard let first = text.first, first.isASCII, first.isLetter || first.isNumber || first == "/" || first == "_",
             text != "null"
         else { return false }
-        let others = isInFlowCollection ? "_./-+%" : "_./-+%:"
-        return !text.hasSuffix(":")
-            && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) || others.contains($0) }
+        return !text.hasSuffix(":") && text.isAlphanumeric(except: isInFlowCollection ? "_./-+%" : "_./-+%:")
     }
 }

@@ -113,7 +113,7 @@ struct YAMLWriter {
     ///
     /// If `forcesBlockStyle` is set, a mapping is always written in block style.
     private mutating func writeElement(_ value: Setting, indent: Int, forcesBlockStyle: Bool = false) {
-        let flow =
+        lazy var flow: String =
             value.text.map { YAMLScalarFormatter.formatted($0, isInFlowCollection: false) }
             ?? Self.renderInFlowStyle(value)
         guard case .mapping(let settings) = value, forcesBlockStyle || indent + flow.count >= Self.maxFlowWidth else {
@@ -182,9 +182,9 @@ extension ImportedConfig {
     /// Maps the index of each listener that repeats another's routes, and so uses a YAML alias, to the other's index.
     fileprivate var earlierListenersWithSameRoutes: [Int: Int] {
         var twins: [Int: Int] = [:]
-        var candidates: [[String]: [Int]] = [:]
+        var candidates: [[Settings]: [Int]] = [:]
         for (index, listener) in listeners.enumerated() {
-            let key: [String] = listener.routes.flatMap { Setting.mapping($0.actionSettings).allStrings }
+            let key: [Settings] = listener.routes.map { $0.actionSettings }
             twins[index] = candidates[key]?.first { listeners[$0].hasSameRoutes(as: listener) }
             if twins[index] == nil { candidates[key, default: []].append(index) }
         }
