@@ -47,6 +47,41 @@ import Testing
         #expect(try site(locations).remarks.contains(remark))
     }
 
+    /// A release whose document root has links.
+    private struct Release: ConfigurationEnvironment {
+        let configuration: String
+        private let directories = [
+            "/srv/1/public": ["a.txt", "inside", "secret.txt", "storage", "up"], "/srv/1/storage": ["lib.js"],
+            "/srv/1": [],
+        ]
+        private let links = [
+            "/srv/current": "/srv/1", "/srv/current/public": "/srv/1/public",
+            "/srv/1/public/inside": "/srv/1/public/a.txt",
+            "/srv/1/public/secret.txt": "/srv/1/secret.txt", "/srv/1/public/storage": "/srv/1/storage",
+            "/srv/1/public/up": "/srv/1", "/srv/1/storage/lib.js": "/usr/share/lib/lib.js",
+        ]
+
+        func readFile(at path: String) -> [UInt8] { Array(configuration.utf8) }
+        func canonicalPath(of path: String) -> String { links[path] ?? path }
+        func environmentVariable(_ name: String) -> String? { nil }
+        func paths(matching pattern: String) -> [String] {
+            let directory = String(pattern.dropLast(2))
+            guard let names = directories[directory] else { return [] }
+            return pattern.hasSuffix("/.") ? [pattern] : names.map { directory + "/" + $0 }
+        }
+    }
+
+    @Test(arguments: [("off", true), ("on", false)])
+    func linksOutOfTheRootAreListed(disablesLinks: String, isListed: Bool) throws {
+        let host = Release(configuration: "server { root /srv/current/public; disable_symlinks \(disablesLinks); }")
+        let outcome = try Importer(environment: host, checkRegex: { _ in nil }).importFiles(
+            at: ["/a.conf"],
+            format: .nginx
+        )
+        #expect(outcome.generatedYAML.contains("links: [/srv/current/storage, /usr/share/lib]") == isListed)
+        #expect(outcome.diagnostics.contains { $0.advice.hasPrefix("links into /srv/current are not") } == isListed)
+    }
+
     @Test(arguments: [("/srv/$host", true), ("/srv/$site/www", true), ("/srv/$scheme", false)])
     func aDirectoryPerHostIsALostProtection(root: String, isLost: Bool) throws {
         let imported = try nginx("map $host $site { a.example a; default b; } server { root \(root); }")

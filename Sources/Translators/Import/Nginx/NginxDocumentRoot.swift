@@ -15,6 +15,8 @@ struct NginxDocumentRoot {
     private(set) var singleFilePath: String?
     /// Whether a precompressed copy of a static file is served if one exists next to it.
     var servesPrecompressed = false
+    /// The other directories that symbolic links may enter.
+    var linkedDirectories: [String] = []
     /// Media types by file extension.
     var mediaTypesByExtension = Settings()
     /// The file names from nginx's `index` directive, which are tried for a directory request.
@@ -96,6 +98,7 @@ struct NginxDocumentRoot {
         var settings = Settings(entries: [.init(key: "directory", value: .text(path))])
         if !indexFiles.isEmpty, indexFiles != ["index.html"] { settings["index"] = .list(indexFiles.map { .text($0) }) }
         if !tryFilesPaths.isEmpty { settings["try"] = .list(tryFilesPaths.map { .text($0) }) }
+        if !linkedDirectories.isEmpty { settings["links"] = .list(linkedDirectories.map { .text($0) }) }
         if servesPrecompressed { settings["precompressed"] = "true" }
         if !mediaTypesByExtension.isEmpty { settings["types"] = .mapping(mediaTypesByExtension) }
         return settings

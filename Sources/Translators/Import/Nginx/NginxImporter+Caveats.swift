@@ -68,7 +68,8 @@ extension NginxImporter {
         case "ssl_session_cache" where first == "off": return "Apus resumes TLS sessions"
         case "server_tokens" where first.contains(where: \.isLetter) && !["on", "off", "build"].contains(first):
             return "to send a Server header, set response_headers"
-        case "disable_symlinks" where first == "off": return "Apus follows only symlinks within the document root"
+        case "disable_symlinks" where first == "off":
+            return "Apus follows only symlinks within the document root or into files.links"
         case "log_format":
             let names: [String] = NginxBuiltinVariables.variables(in: text).map(\.name).filter(
                 approximateLogVariables.contains

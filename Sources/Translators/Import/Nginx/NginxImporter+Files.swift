@@ -40,6 +40,7 @@ extension NginxImporter {
         if rest.actionSettings["respond.status"] != "404" { route.actionSettings = rest.actionSettings }
         (scope.enclosingLocations.last ?? scope.rootDirective)?.receipt.consume()
         directory.servesPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
+        directory.linkedDirectories = linkedDirectories(of: directory, in: scope)
         directory.mediaTypesByExtension = mediaTypes(in: scope).typesByExtension
         if directory.singleFilePath == nil { reportDotfiles(directive, in: scope, location: location) }
         reportDirectoryPerHost(directory, in: scope)

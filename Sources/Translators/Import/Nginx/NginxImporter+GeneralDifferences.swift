@@ -26,7 +26,8 @@ extension NginxImporter {
             all += [
                 "directories without an index page are treated as not found instead of 403",
                 "a missing try_files fallback gets 404 even if its location has another fallback",
-                "directory redirects have a relative Location", "symlinks that leave the root are not followed",
+                "directory redirects have a relative Location",
+                "symlinks that are absolute or leave the root are followed only into files.links",
                 "static files use current media types, such as text/javascript",
                 "range responses have Accept-Ranges", "412 responses include Last-Modified",
                 "methods other than GET and HEAD get 405 for missing files and directories, too",

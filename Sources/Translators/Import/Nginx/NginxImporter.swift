@@ -15,6 +15,7 @@ final class NginxImporter {
     /// The scope that supplied each pool's settings.
     var firstScopesByPool: [String: NginxScope] = [:]
     var healthChecksByPool: [String: NginxDirective] = [:]
+    var linkedDirectoriesByRoot: [String: [String]] = [:]
     /// The number of nested nginx internal redirects that the importer is currently following.
     var internalRedirectDepth = 0
     /// Whether the importer is following an `error_page`, after which nginx applies no further ones.
