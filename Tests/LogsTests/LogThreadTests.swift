@@ -26,7 +26,7 @@ import Testing
         let (directory, sink) = (try PrivateDirectory(), HungSink())
         let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, lossCounters: LogLossCounters())
         queue.append(Array("line\n".utf8))
-        let thread = LogThread.add(LogWriter(queue: queue, sink: sink) { _ in [] }, file: directory.file("hung"))
+        LogThread.add(LogWriter(queue: queue, sink: sink) { _ in [] }, device: 1 << 40)
         await until { queue.isHung(at: .now + LogQueue.hangTimeout) }
 
         try #require(mkfifo(directory.file("other"), 0o600) == 0)
@@ -41,15 +41,43 @@ import Testing
         sink.release.signal()
         await until { queue.unwrittenBytes == 0 && !queue.isHung(at: .now + LogQueue.hangTimeout) }
         queue.close(discardingPending: false)
-        thread.wake()
+        queue.wakeWriter()
     }
 
-    @Test func a_files_thread_ends_with_its_last_writer() async {
-        let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, lossCounters: LogLossCounters())
-        queue.close(discardingPending: false)
-        weak let thread = LogThread.add(LogWriter(queue: queue, sink: HungSink()) { _ in [] }, file: #function)
+    @Test func a_file_systems_thread_ends_with_its_last_writer() async {
+        var queue: LogQueue? = LogQueue(maxBytes: 100, reportsDroppedLines: false, lossCounters: LogLossCounters())
+        if let queue { LogThread.add(LogWriter(queue: queue, sink: HungSink()) { _ in [] }, device: 2 << 40) }
+        weak let thread = queue?.thread
+        #expect(thread != nil)
+        queue?.close(discardingPending: false)
+        queue?.wakeWriter()
+        queue = nil
         await until { thread == nil }
         #expect(thread == nil)
+    }
+
+    @Test func files_share_the_thread_of_the_file_system_that_they_are_opened_on() async throws {
+        let directory = try PrivateDirectory()
+        let queues = (0..<100).map { number in
+            let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, lossCounters: LogLossCounters())
+            queue.append(Array("line\n".utf8))
+            let writer = LogWriter(queue: queue, sink: FileDescriptorLogSink(path: directory.file("\(number)"))) { _ in
+                []
+            }
+            if number == 0 {
+                LogThread.add(writer, device: 3 << 40)
+            } else {
+                LogThread.add(writer, file: directory.file("\(number)"), mounts: MountTable())
+            }
+            return queue
+        }
+        await until { queues.allSatisfy { $0.unwrittenBytes == 0 } }
+        #expect(queues.allSatisfy { $0.thread === queues[0].thread && $0.thread !== LogThread.shared })
+        #expect(MountTable().type(at: "/proc/self/x") == "proc")
+        for queue in queues {
+            queue.close(discardingPending: false)
+            queue.wakeWriter()
+        }
     }
 
     @Test func a_failure_of_the_nodes_log_is_recorded_once() async {

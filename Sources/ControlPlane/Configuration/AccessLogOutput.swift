@@ -1,6 +1,6 @@
 extension Configuration.Log {
     /// The maximum number of entries in `access.outputs`.
-    package static let maxAccessOutputs: Int = 64
+    package static let maxAccessOutputs: Int = 4_096
 
     /// An entry of `access.outputs`: a destination and the lines that it gets.
     package struct AccessOutput: Sendable, Equatable {

@@ -1,4 +1,5 @@
 import Glibc
+import Synchronization
 
 /// Writes log lines to a file, a pipe, a terminal or a socket.
 final class FileDescriptorLogSink: LogSink {
@@ -6,6 +7,9 @@ final class FileDescriptorLogSink: LogSink {
     ///
     /// Pipe writes up to PIPE_BUF are atomic, so lines from several processes do not interleave.
     private static let maxAtomicWriteBytes = 4_096
+
+    /// The number of regular files that stay open between writes.
+    private static let keptFileCount: Atomic<Int> = Atomic(0)
 
     private enum Kind {
         /// A regular file, where writes never fail with EAGAIN.
@@ -24,6 +28,9 @@ final class FileDescriptorLogSink: LogSink {
     private var descriptor: CInt = -1
     private var ownsDescriptor = true
     private var kind = Kind.file
+    private(set) var device: dev_t?
+    /// Whether the descriptor counts toward ``keptFileCount``.
+    private var isKept: Bool = false
     /// The log file's length when a write last failed, or -1 if none is recorded.
     ///
     /// A different length later shows that another process has appended to the file.
@@ -53,6 +60,7 @@ final class FileDescriptorLogSink: LogSink {
     private func detectDescriptorKind() {
         var status = stat()
         guard fstat(self.descriptor, &status) == 0 else { return }
+        self.device = status.st_mode & S_IFMT == S_IFREG ? status.st_dev : nil
         switch status.st_mode & S_IFMT {
         case S_IFIFO: self.kind = .pipe
         case S_IFSOCK: self.kind = .socket
@@ -110,6 +118,17 @@ final class FileDescriptorLogSink: LogSink {
     func close() {
         if self.ownsDescriptor, self.descriptor >= 0 { Glibc.close(self.descriptor) }
         self.descriptor = -1
+        if self.isKept { Self.keptFileCount.subtract(1, ordering: .relaxed) }
+        self.isKept = false
+    }
+
+    func releaseScarceDescriptor() -> Bool {
+        guard !self.isKept, self.path != nil, self.device != nil, self.descriptor >= 0 else { return false }
+        // Logs keep at most a quarter of the descriptors, so that they cannot lock clients out.
+        self.isKept = true
+        guard Self.keptFileCount.add(1, ordering: .relaxed).newValue > getdtablesize() / 4 else { return false }
+        self.close()
+        return true
     }
 
     // MARK: Writing

@@ -1,7 +1,7 @@
 /// One queue's part of a memory budget that several logs share.
 package protocol LogMemoryShare: Sendable {
-    /// Whether the budget allows the bytes that the queue holds.
-    var isWithinBudget: Bool { get }
+    /// Whether the budget allows the bytes that the queue holds; queues that are behind leave room for the others.
+    func isWithinBudget(isBehind: Bool) -> Bool
 
     /// Counts bytes, or releases them if `bytes` is negative.
     func add(_ bytes: Int)
@@ -18,8 +18,11 @@ struct LogChunkQueue {
 
     init(memory: (any LogMemoryShare)?) { self.memory = memory }
 
-    /// Whether the oldest chunk must go; the newest may always stay, so that a healthy destination still gets lines.
-    var exceedsBudget: Bool { self.chunks.count - self.headIndex > 1 && self.memory?.isWithinBudget == false }
+    /// Whether the oldest chunk must go; a destination that is not behind always keeps the newest.
+    func exceedsBudget(isBehind: Bool) -> Bool {
+        self.chunks.count - self.headIndex > (isBehind ? 0 : 1)
+            && self.memory?.isWithinBudget(isBehind: isBehind) == false
+    }
 
     mutating func append(_ chunk: [UInt8]) {
         self.chunks.append(chunk)

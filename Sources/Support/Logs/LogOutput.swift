@@ -39,7 +39,6 @@ package final class LogOutput: Sendable {
     private static let closeTimeout = Duration.seconds(5)
 
     private let queue: LogQueue
-    private let thread: LogThread
 
     /// Creates an output, which opens its destination as soon as possible.
     ///
@@ -48,12 +47,14 @@ package final class LogOutput: Sendable {
     ///   - maxBytes: The queue size, beyond which the oldest lines are dropped.
     ///   - counts: The counters for dropped output.
     ///   - memory: A budget that may keep the queue smaller than `maxBytes`.
+    ///   - mounts: The mount table, which outputs that are created together can share.
     ///   - droppedLinesNotice: Builds a line that reports the number of dropped chunks, or nil for none.
     package init(
         _ destination: Destination,
         maxBytes: Int,
         counts: LogLossCounters,
         memory: (any LogMemoryShare)? = nil,
+        mounts: MountTable = MountTable(),
         droppedLinesNotice: (@Sendable (Int) -> [UInt8])? = nil
     ) {
         self.queue = LogQueue(
@@ -70,7 +71,7 @@ package final class LogOutput: Sendable {
             case .syslog(let server, let hasSeverities): SyslogSink(server, hasSeverities: hasSeverities)
             }
         let writer = LogWriter(queue: self.queue, sink: sink, droppedLinesNotice: droppedLinesNotice ?? { _ in [] })
-        self.thread = LogThread.add(writer, file: destination.file)
+        LogThread.add(writer, file: destination.file, mounts: mounts)
     }
 
     deinit { self.finish(discardingPending: false) }
@@ -78,13 +79,13 @@ package final class LogOutput: Sendable {
     /// Accepts no more lines, and closes the destination once the queued lines are written or discarded.
     func finish(discardingPending: Bool) {
         self.queue.close(discardingPending: discardingPending)
-        self.thread.wake()
+        self.queue.wakeWriter()
     }
 
     /// Queues one or more whole lines.
     package func write(_ lines: [UInt8]) {
         self.queue.append(lines)
-        self.thread.wake()
+        self.queue.wakeWriter()
     }
 
     /// Changes the queue size.
@@ -113,7 +114,7 @@ package final class LogOutput: Sendable {
     /// Asynchronously reopens the log file at its original path after log rotation.
     package func reopen() {
         self.queue.requestReopen()
-        self.thread.wake()
+        self.queue.wakeWriter()
     }
 
     /// Waits until the destination opens or fails to.

@@ -12,6 +12,9 @@ final class LogQueue: Sendable {
     /// The time after which a call that has not returned counts as a hung disk.
     static let hangTimeout: Duration = .seconds(5)
 
+    /// The time after which a destination whose queue has never been empty counts as behind.
+    private static let backlogTimeout: Duration = .seconds(1)
+
     /// The log thread's next action for this queue.
     enum NextStep {
         case write([UInt8])
@@ -41,11 +44,16 @@ final class LogQueue: Sendable {
         var closeMode = CloseMode.no
         /// When the writer began its current step or last made progress in it; nil between steps.
         var busySince: SuspendingClock.Instant?
+        /// When the first line arrived that the writer has not caught up with.
+        var backlogSince: SuspendingClock.Instant?
+        /// The thread that runs the writer; nil until the destination's file system is known.
+        var thread: LogThread?
     }
 
     private let reportsDroppedLines: Bool
     private let lossCounters: LogLossCounters
     private let state: Mutex<State>
+    private let needsWakeup: Atomic<Bool> = Atomic(false)
     private let hasDropped: Atomic<Bool> = Atomic(false)
     private let hasFoundNamedPipe: Atomic<Bool> = Atomic(false)
 
@@ -66,9 +74,16 @@ final class LogQueue: Sendable {
         let dropped = self.state.withLock { state -> [[UInt8]] in
             guard state.closeMode == .no else { return [chunk] }
             state.pendingChunks.append(chunk)
+            state.backlogSince = state.backlogSince ?? .now
             return self.dropOldestOverLimit(&state)
         }
         self.countDropped(dropped)
+    }
+
+    /// Makes the log thread run this queue's writer.
+    func wakeWriter() {
+        self.needsWakeup.store(true, ordering: .sequentiallyConsistent)
+        self.thread?.wake()
     }
 
     /// Changes the size limit, and drops the oldest lines beyond it.
@@ -81,7 +96,9 @@ final class LogQueue: Sendable {
     }
 
     /// Drops the oldest lines that the memory budget has no room for.
-    func trim() { self.countDropped(self.state.withLock { self.dropOldestOverLimit(&$0) }) }
+    func trim(now: SuspendingClock.Instant = .now) {
+        self.countDropped(self.state.withLock { self.dropOldestOverLimit(&$0, now: now) })
+    }
 
     /// Drops all lines except those that are being written; the queue stays open.
     func dropPending() { self.countDropped(self.state.withLock { $0.pendingChunks.removeAll() }) }
@@ -94,6 +111,8 @@ final class LogQueue: Sendable {
 
     /// Why reopening the file after rotation failed, if it did.
     var reopenError: String? { self.state.withLock { $0.reopenError } }
+
+    var thread: LogThread? { self.state.withLock { $0.thread } }
 
     var isOpen: Bool { self.state.withLock { $0.isOpen } }
 
@@ -127,6 +146,11 @@ final class LogQueue: Sendable {
 
     // MARK: For the thread that writes
 
+    func setThread(_ thread: LogThread) { self.state.withLock { $0.thread = thread } }
+
+    /// Returns whether ``wakeWriter()`` was called since the last call.
+    func takeWakeup() -> Bool { self.needsWakeup.exchange(false, ordering: .sequentiallyConsistent) }
+
     /// Records that the writer begins or ends a step, during which a disk may block it.
     func setBusy(_ isBusy: Bool) { self.state.withLock { $0.busySince = isBusy ? .now : nil } }
 
@@ -148,6 +172,7 @@ final class LogQueue: Sendable {
                 state.inProgressBytes = chunk.count
                 return .write(chunk)
             }
+            state.backlogSince = nil
             return state.closeMode == .no ? .idle : .close
         }
     }
@@ -208,10 +233,12 @@ final class LogQueue: Sendable {
         self.state.withLock { $0.inProgressBytes = 0 }
     }
 
-    private func dropOldestOverLimit(_ state: inout State) -> [[UInt8]] {
+    private func dropOldestOverLimit(_ state: inout State, now: SuspendingClock.Instant = .now) -> [[UInt8]] {
         let max = state.errorMessage == nil ? state.maxBytes : min(state.maxBytes, Self.maxBytesWhileWritesFail)
+        let isBehind: Bool = state.backlogSince.map { now - $0 >= Self.backlogTimeout } ?? false
         var dropped: [[UInt8]] = []
-        while state.pendingChunks.byteCount + state.inProgressBytes > max || state.pendingChunks.exceedsBudget,
+        while state.pendingChunks.byteCount + state.inProgressBytes > max
+            || state.pendingChunks.exceedsBudget(isBehind: isBehind),
             let oldest = state.pendingChunks.takeFirst()
         {
             dropped.append(oldest)

@@ -22,6 +22,12 @@ protocol LogSink: AnyObject {
     /// Closes the file descriptor, unless it was inherited.
     func close()
 
+    /// Closes the file until the next ``open()`` if too many logs are open, and returns whether it did.
+    func releaseScarceDescriptor() -> Bool
+
+    /// The file system of the regular file that was last opened, if any.
+    var device: dev_t? { get }
+
     /// The prefix of the error message for a failed write.
     var writeErrorPrefix: String { get }
 
@@ -30,6 +36,8 @@ protocol LogSink: AnyObject {
 }
 
 extension LogSink {
+    func releaseScarceDescriptor() -> Bool { false }
+    var device: dev_t? { nil }
     var writeErrorPrefix: String { "cannot write" }
     var isNamedPipe: Bool { false }
 }

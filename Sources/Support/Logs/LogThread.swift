@@ -6,54 +6,79 @@ import Synchronization
 /// A thread that writes logs, so that neither a slow disk nor a hanging reader ever blocks another thread.
 ///
 /// The thread never waits for a reader: text that one destination has no room for stays queued, while the others are served. Only
-/// a disk can block it, so each file has its own thread, and all other destinations share one.
+/// a disk can block it, so each file system has its own thread, and all other destinations share one.
 final class LogThread: Sendable {
     static let shared: LogThread = {
-        guard let thread = LogThread(file: nil), thread.start() else {
+        guard let thread = LogThread(device: nil), thread.start() else {
             preconditionFailure("cannot start the log thread: no thread or descriptor is available")
         }
         return thread
     }()
 
-    /// The running threads of files, by path.
-    private static let threadsByFile: Mutex<[String: LogThread]> = Mutex([:])
+    /// The maximum number of threads for file systems, of which a host may have one for each site.
+    private static let maxThreads: Int = 64
+    /// The running threads of file systems.
+    private static let threadsByDevice: Mutex<[dev_t: LogThread]> = Mutex([:])
 
-    /// Transfers a non-Sendable `LogWriter` to the log thread, which then owns it.
+    /// Transfers a non-Sendable `LogWriter` to the thread that then owns it.
     private struct PendingWriter: @unchecked Sendable {
         let writer: LogWriter
     }
 
-    /// The path of the file that this thread writes until its last writer has finished; nil for the shared thread.
-    private let file: String?
+    /// The file system that this thread writes to until its last writer has finished; nil for the shared thread.
+    private let device: dev_t?
     /// An eventfd that wakes the thread.
     private let wakeupFD: CInt
     private let isAsleep = Atomic(false)
     private let pendingWriters = Mutex<[PendingWriter]>([])
 
-    private init?(file: String?) {
+    private init?(device: dev_t?) {
         let descriptor: CInt = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
         guard descriptor >= 0 else { return nil }
-        (self.file, self.wakeupFD) = (file, descriptor)
+        (self.device, self.wakeupFD) = (device, descriptor)
     }
 
     deinit { close(self.wakeupFD) }
 
     private func start() -> Bool { DetachedThread.start { self.run() } == 0 }
 
-    /// Hands a writer over to the thread of its file, and returns that thread.
-    ///
-    /// The shared thread takes the writer if `file` is nil or no thread can be started.
-    static func add(_ writer: sending LogWriter, file: String?) -> LogThread {
+    /// Hands a writer over to the thread of the file system that holds `file`, or to the shared thread if that is nil.
+    static func add(_ writer: sending LogWriter, file: String?, mounts: MountTable) {
         // Start the shared thread with the first output, since a reload may need it when no thread can be started.
-        let (pending, shared) = (PendingWriter(writer: writer), self.shared)
-        let thread: LogThread = self.threadsByFile.withLock { threads in
-            if let file, threads[file] == nil, let new = LogThread(file: file), new.start() { threads[file] = new }
-            let thread: LogThread = file.flatMap { threads[$0] } ?? shared
-            thread.pendingWriters.withLock { $0.append(pending) }
-            return thread
+        _ = self.shared
+        guard let file else { return self.add(writer, device: nil) }
+        let pending: PendingWriter = PendingWriter(writer: writer)
+        pending.writer.queue.setBusy(true)
+        // The lookup follows links and may block, so a hung file server must not delay that of a local file.
+        BlockingQueue.shared(for: "logs on \(mounts.type(at: file))").run {
+            var status: stat = stat()
+            return MountTable.ancestors(of: file).contains { stat($0, &status) == 0 } ? status.st_dev : 0
+        } completion: { (device: Result<dev_t, any Error>) in
+            pending.writer.queue.setBusy(false)
+            self.add(pending.writer, device: try? device.get())
         }
-        thread.wake()
-        return thread
+    }
+
+    /// Hands a writer over to the thread of a file system, or to the shared thread if no thread can be started.
+    static func add(_ writer: LogWriter, device: dev_t?) {
+        writer.assignedDevice = device
+        let (pending, queue) = (PendingWriter(writer: writer), writer.queue)
+        self.threadsByDevice.withLock { threads in
+            let thread: LogThread = device.flatMap { self.thread(for: $0, in: &threads) } ?? self.shared
+            queue.setThread(thread)
+            thread.pendingWriters.withLock { $0.append(pending) }
+        }
+        queue.wakeWriter()
+    }
+
+    private static func thread(for device: dev_t, in threads: inout [dev_t: LogThread]) -> LogThread? {
+        if let running = threads[device] { return running }
+        guard threads.count < self.maxThreads else {
+            return threads[threads.keys.sorted()[Int(device) % threads.count]]
+        }
+        guard let new = LogThread(device: device), new.start() else { return nil }
+        threads[device] = new
+        return new
     }
 
     /// Wakes the log thread, so that it checks its queues.
@@ -79,8 +104,12 @@ final class LogThread: Sendable {
             var retryAt: UInt64?
             var hasMore = false
             writers.removeAll { writer in
+                guard writer.queue.takeWakeup() || !writer.isIdle else { return false }
                 switch writer.writePending(now: now) {
                 case .idle: break
+                case .moved(let device):
+                    Self.add(writer, device: device)
+                    return true
                 case .ready: hasMore = true
                 case .blocked(let descriptor):
                     waits.append(pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0))
@@ -99,12 +128,12 @@ final class LogThread: Sendable {
         }
     }
 
-    /// Returns whether the thread may exit, because it belongs to a file and can get no further writer.
+    /// Returns whether the thread may exit, because it belongs to a file system and can get no further writer.
     private func unregisterIfUnused() -> Bool {
-        guard let file = self.file else { return false }
-        return Self.threadsByFile.withLock { threads in
+        guard let device = self.device else { return false }
+        return Self.threadsByDevice.withLock { threads in
             guard self.pendingWriters.withLock({ $0.isEmpty }) else { return false }
-            threads[file] = nil
+            threads[device] = nil
             return true
         }
     }

@@ -12,6 +12,8 @@ final class LogWriter {
         case blocked(CInt)
         /// Retry writing at this monotonic time, in nanoseconds.
         case backingOff(UInt64)
+        /// The file has turned out to be on another file system, whose thread must continue.
+        case moved(dev_t)
         /// The writer has closed its destination.
         case finished
     }
@@ -23,7 +25,11 @@ final class LogWriter {
     /// The retry delay in nanoseconds for a destination that is not ready and cannot be polled.
     private static let busyRetryNanoseconds: UInt64 = 10_000_000
 
-    private let queue: LogQueue
+    let queue: LogQueue
+    /// The file system for which the writer's thread was chosen.
+    var assignedDevice: dev_t?
+    /// Whether the last step left nothing to do.
+    private(set) var isIdle: Bool = false
     private let sink: any LogSink
     private let droppedLinesNotice: @Sendable (Int) -> [UInt8]
     /// The chunk of log lines being written; its first ``writtenBytesOfChunk`` bytes have been written.
@@ -32,6 +38,8 @@ final class LogWriter {
     /// Whether a line feed must be written first, to terminate a partly written line.
     private var mustTerminatePartialLine = false
     private var hasFailed = false
+    /// Whether the sink has given up its descriptor, and must be opened again before a write.
+    private var isSinkReleased: Bool = false
     private var retryAtNanoseconds: UInt64 = 0
 
     /// Creates a writer that drains `queue` into `sink`; `droppedLinesNotice` builds the line that reports how many
@@ -46,10 +54,12 @@ final class LogWriter {
     func writePending(now: UInt64) -> Step {
         self.queue.setBusy(true)
         defer { self.queue.setBusy(false) }
+        defer { if self.sink.releaseScarceDescriptor() { self.isSinkReleased = true } }
+        self.isIdle = false
         if self.queue.takeReopenRequest() { self.reopen() }
         if self.queue.wasClosedWithoutFlushing { return self.closeSink() }
         guard now >= self.retryAtNanoseconds else { return .backingOff(self.retryAtNanoseconds) }
-        if !self.queue.isOpen || self.hasFailed {
+        if !self.queue.isOpen || self.hasFailed || self.isSinkReleased {
             do throws(LogDestinationError) {
                 defer { self.queue.setIsNamedPipe(self.sink.isNamedPipe) }
                 try self.sink.open()
@@ -59,7 +69,9 @@ final class LogWriter {
             }
             if !self.queue.isOpen { self.queue.recordOpened() }
             if self.hasFailed { self.recoverPartialLine() }
+            self.isSinkReleased = false
         }
+        if let device = self.sink.device, device != self.assignedDevice { return .moved(device) }
         var budget = Self.maxBytesBeforeYielding
         while budget > 0 {
             if self.writtenBytesOfChunk == self.chunk.count {
@@ -67,7 +79,10 @@ final class LogWriter {
                 case .write(let chunk): self.startChunk(chunk)
                 case .reportGap(let count): self.startChunk(self.droppedLinesNotice(count))
                 case .close: return self.closeSink()
-                case .idle: return .idle
+                case .idle:
+                    self.startChunk([])
+                    self.isIdle = true
+                    return .idle
                 }
             }
             switch self.writeNextBytes() {

@@ -66,7 +66,7 @@ import Testing
         // More than a pipe holds, even with pages of 64 KiB.
         let (line, count) = (String(repeating: "x", count: 1_023) + "\n", 2_048)
         for round in 1...2 {
-            for _ in 0..<count { buffer.append(.init(string: line), to: 0b111) }
+            for _ in 0..<count { buffer.append(.init(string: line), to: [0, 1, 2]) }
             buffer.flush()
             try await self.wait { writers[2].unwrittenBytes == 0 && writers[1].errorMessage != nil }
             #expect(TemporaryDirectory.content(of: self.directory.file("file"))?.count == round * count * 1_024)
@@ -99,6 +99,32 @@ import Testing
 
         manager.checkOutputs(now: .now + ReplacedLogOutputs.timeout)
         #expect(budget.bufferedBytes == 0)
+    }
+
+    @Test func manyOutputsThatAreBehindLeaveRoomForOthers() {
+        self.memory.setMemoryLimit(64 << 20)
+        let chunk = [UInt8](repeating: 10, count: 32 << 10)
+        let queues = (0..<1_000).map { _ in
+            LogQueue(
+                maxBytes: .max,
+                reportsDroppedLines: false,
+                lossCounters: self.counts,
+                memory: self.memory.makeShare()
+            )
+        }
+        for queue in queues { queue.append(chunk) }
+        for queue in queues { queue.trim(now: .now + .seconds(2)) }
+        #expect((4 << 20...6 << 20).contains(self.memory.budget.bufferedBytes))
+        let share = self.memory.makeShare()
+        share.add(1 << 20)
+        #expect(share.isWithinBudget(isBehind: false) && !share.isWithinBudget(isBehind: true))
+    }
+
+    @Test func aLoopBuffersNoMoreForManyOutputs() async throws {
+        let (log, _) = try self.start((0..<128).map { "\($0)" })
+        let buffer = PerLoopAccessLogBuffer(log)
+        for index in 0..<128 { buffer.append(.init(string: String(repeating: "x", count: 8_191) + "\n"), to: [index]) }
+        try await self.wait { TemporaryDirectory.content(of: self.directory.file("0"))?.count == 8_192 }
     }
 
     @Test func aReplacedLogKeepsNoBuffer() async throws {

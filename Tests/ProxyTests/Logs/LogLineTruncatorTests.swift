@@ -44,8 +44,8 @@ import Testing
         var settings = Configuration.Log(level: .info, accessDestination: destination)
         settings.maxMessageSize = whole.count
         let log = PerLoopAccessLogBuffer(try #require(AccessLog(settings, counts: LogLossCounters())))
-        log.append(ByteBuffer(bytes: whole), to: 1)
-        log.append(ByteBuffer(bytes: self.object([("user_agent", agent + "x")])), to: 1)
+        log.append(ByteBuffer(bytes: whole), to: [0])
+        log.append(ByteBuffer(bytes: self.object([("user_agent", agent + "x")])), to: [0])
         log.flush()
         #expect(await log.log.outputs[0].writer.flush())
         let lines = try #require(TemporaryDirectory.content(of: directory.file("file"))).split(separator: 10)

@@ -72,7 +72,7 @@ import Testing
     ) {
         self.log.finishLine(
             &line,
-            to: 1,
+            to: [0],
             record: record,
             reason: reason,
             pool: nil,
@@ -107,7 +107,7 @@ import Testing
         let second = pool.backendList.backends[1]
         self.log.finishLine(
             &line,
-            to: 1,
+            to: [0],
             record: record,
             reason: nil,
             pool: pool,
@@ -197,7 +197,7 @@ import Testing
         let now = 500 + UInt64(nanoseconds)
         self.log.finishLine(
             &line,
-            to: 1,
+            to: [0],
             record: record,
             reason: nil,
             pool: nil,

@@ -82,6 +82,9 @@ extension Configuration.Log.AccessDestination {
         case "stdout": return .stdout
         // Use a placeholder; the server's address is filled in from the `syslog` section.
         case "syslog": return .syslog(Configuration.Syslog())
+        case .some(let path) where path.hasPrefix("/") && path.contains("${"):
+            field.reportError("must be a fixed path without variables; add an entry of 'outputs' for each host")
+            return nil
         case .some(let path) where path.hasPrefix("/") && !path.hasSuffix("/") && NameSyntax.isPrintable(path):
             field.warnIfNotWritable(path)
             return .file(path)

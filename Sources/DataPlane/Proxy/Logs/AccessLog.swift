@@ -4,7 +4,7 @@ package import Logs
 
 /// A configured access log: its outputs and their common format.
 final class AccessLog: Sendable {
-    /// The maximum bytes of lines that wait to be written, for all outputs: about one second of a busy node's log.
+    /// The maximum bytes of lines that wait to be written to one output: about one second of a busy node's log.
     private static let maxQueuedBytes = 64 << 20
 
     struct Output {
@@ -39,34 +39,48 @@ final class AccessLog: Sendable {
         memory: AccessLogMemory = AccessLogMemory()
     ) {
         let entries: [Configuration.Log.AccessOutput] = log.accessOutputs
-        var destinations: [Configuration.Log.AccessDestination] = []
-        for entry in entries where !destinations.contains(entry.destination) { destinations.append(entry.destination) }
-        guard !destinations.isEmpty else { return nil }
-        let maxBytes: Int = Self.maxQueuedBytes / destinations.count
-        self.outputs = destinations.map { destination in
+        guard !entries.isEmpty else { return nil }
+        let known: [String: Output] = Dictionary((previous?.outputs ?? []).map { ($0.name, $0) }) { $1 }
+        let mounts: MountTable = MountTable()
+        var outputs: [Output] = []
+        var indicesByName: [String: Int] = [:]
+        let outputIndices: [Int] = entries.map { entry in
             let (target, name): (LogOutput.Destination, String) =
-                switch destination {
+                switch entry.destination {
                 case .off: preconditionFailure("the access log has an output that is off")
                 case .stdout: (.descriptor(1), "stdout")
                 case .file(let path): (.file(path), path)
                 case .syslog(let server): (.syslog(SyslogServer(server)), "syslog")
                 }
-            let kept: LogOutput? = previous?.outputs.first { $0.destination == destination }?.writer
-            return Output(
-                destination: destination,
-                name: name,
-                writer: kept ?? LogOutput(target, maxBytes: maxBytes, counts: counts, memory: memory.makeShare()),
-                maxLineLength: target.maxLineLength(maxMessageBytes: log.maxMessageSize),
-                maxPipeLineLength: target.maxLineLength(maxMessageBytes: log.maxMessageSize, isNamedPipe: true)
+            if let index = indicesByName[name] { return index }
+            indicesByName[name] = outputs.count
+            let kept: LogOutput? = known[name].flatMap { $0.destination == entry.destination ? $0.writer : nil }
+            outputs.append(
+                Output(
+                    destination: entry.destination,
+                    name: name,
+                    writer: kept
+                        ?? LogOutput(
+                            target,
+                            maxBytes: Self.maxQueuedBytes,
+                            counts: counts,
+                            memory: memory.makeShare(),
+                            mounts: mounts
+                        ),
+                    maxLineLength: target.maxLineLength(maxMessageBytes: log.maxMessageSize),
+                    maxPipeLineLength: target.maxLineLength(maxMessageBytes: log.maxMessageSize, isNamedPipe: true)
+                )
             )
+            return outputs.count - 1
         }
+        self.outputs = outputs
         let isPlain: Bool = entries.count == 1 && entries[0].conditions.isEmpty && entries[0].samplePerMillion == nil
-        self.selector = isPlain ? nil : AccessLogSelector(entries, destinations: destinations)
+        self.selector = isPlain ? nil : AccessLogSelector(entries, outputIndices: outputIndices)
         let redactor: URLRedactor? = log.redactsAccessLog ? URLRedactor(furtherNames: log.redactedParameters) : nil
         (self.redactor, self.masksClient, self.settings) = (redactor, log.masksClient, log)
         self.template =
             if case .template(let template) = log.accessFormat {
-                AccessLogTemplate(template, redactor: redactor, isStdout: destinations.contains(.stdout))
+                AccessLogTemplate(template, redactor: redactor, isStdout: indicesByName["stdout"] != nil)
             } else {
                 nil
             }
@@ -79,9 +93,10 @@ final class AccessLog: Sendable {
         return others == self.settings
     }
 
-    /// Gives each writer, including those of the previous log, an equal share of the queue space.
-    func divideQueueSpace() {
-        for output in self.outputs { output.writer.resize(maxBytes: Self.maxQueuedBytes / self.outputs.count) }
+    /// The writers that another log does not use.
+    func writers(notIn other: AccessLog?) -> [LogOutput] {
+        let shared: Set<ObjectIdentifier> = Set((other?.outputs ?? []).map { ObjectIdentifier($0.writer) })
+        return self.outputs.map(\.writer).filter { !shared.contains(ObjectIdentifier($0)) }
     }
 }
 

@@ -23,6 +23,9 @@ final class AccessLogBatch {
     /// The bytes allocated for lines.
     var capacity: Int { self.lines.capacity }
 
+    /// The bytes of the lines that have not been flushed.
+    var count: Int { self.lines.count }
+
     /// Appends a JSON line, truncated if necessary.
     func append(_ line: ByteBuffer) {
         let limit: Int = self.maxLineLength
@@ -47,23 +50,18 @@ final class AccessLogBatch {
         if !self.isUnbuffered { self.lines.reserveCapacity(Self.flushThresholdBytes + 2_048) }
     }
 
-    /// Passes the lines to the log thread.
+    /// Passes the lines to the log thread and frees the buffer, so that an idle output holds no memory.
     func flush() {
+        defer { self.lines = [] }
         guard !self.lines.isEmpty else { return }
-        if self.lines.count >= Self.flushThresholdBytes, self.lines.count > self.lines.capacity / 8 * 7 {
-            self.output.writer.write(self.lines)
-            self.lines = []
-        } else {
-            // Copy to an exact-size array, because the queue's limits count lines and not unused capacity.
-            self.output.writer.write(self.lines.withUnsafeBytes { [UInt8]($0) })
-            self.lines.removeAll(keepingCapacity: !self.isUnbuffered && self.lines.count < Self.flushThresholdBytes)
-        }
+        // Copy a partly used array, because the queue's limits count lines and not unused capacity.
+        let isFull: Bool = self.lines.count > self.lines.capacity / 8 * 7
+        self.output.writer.write(isFull ? self.lines : self.lines.withUnsafeBytes { [UInt8]($0) })
     }
 
-    /// Flushes each line at once from now on, and frees the buffer.
+    /// Flushes each line at once from now on.
     func stopBuffering() {
         self.isUnbuffered = true
         self.flush()
-        self.lines = []
     }
 }

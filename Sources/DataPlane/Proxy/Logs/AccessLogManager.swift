@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Backends
 import Logging
 import Logs
 import NIOConcurrencyHelpers
@@ -27,6 +28,8 @@ struct AccessLogOpenError: Error, CustomStringConvertible {
 /// Opens, replaces and monitors the access log that all event loops write to.
 package final class AccessLogManager: Sendable {
     private static let dropWarningInterval = Duration.seconds(10)
+    /// The maximum number of outputs that a warning names.
+    private static let maxLoggedNames: Int = 10
 
     /// The counters of dropped access log output, accumulated across reloads.
     let lossCounters: LogLossCounters
@@ -50,9 +53,8 @@ package final class AccessLogManager: Sendable {
         let current = self.logs.withLockedValue { $0.current }
         if let current, current.hasSameSettings(as: configuration.log) { return {} }
         let log = AccessLog(configuration.log, previous: current, counts: self.lossCounters, memory: self.memory)
-        for output in log?.outputs ?? [] where current?.outputs.contains(where: { $0.writer === output.writer }) != true
-        {
-            if let problem = await output.writer.waitForOpenReturningError() {
+        for writer in log?.writers(notIn: current) ?? [] {
+            if let problem = await writer.waitForOpenReturningError() {
                 throw AccessLogOpenError(reason: problem)
             }
         }
@@ -60,12 +62,8 @@ package final class AccessLogManager: Sendable {
     }
 
     private func switchAccessLog(_ log: AccessLog?) async {
-        log?.divideQueueSpace()
         self.logs.withLockedValue { logs in
-            for old in logs.current?.outputs ?? []
-            where log?.outputs.contains(where: { $0.writer === old.writer }) != true {
-                logs.replaced.add(old.writer, now: .now)
-            }
+            for writer in logs.current?.writers(notIn: log) ?? [] { logs.replaced.add(writer, now: .now) }
             logs.current = log
         }
         for worker in self.workers { try? await worker.eventLoop.submit { worker.setAccessLog(log) }.get() }
@@ -98,6 +96,8 @@ package final class AccessLogManager: Sendable {
     /// Call it periodically.
     package func checkOutputs(now: ContinuousClock.Instant = .now) {
         self.logs.withLockedValue { $0.replaced.sweep(now: now) }
+        // An output that has fallen behind since its last line must make room too.
+        if self.memory.budget.bufferedBytes > 0 { self.reclaim() }
         self.logWriteProblems(isShuttingDown: false)
     }
 
@@ -115,7 +115,8 @@ package final class AccessLogManager: Sendable {
             var metadata: Logger.Metadata = ["bytes": "\(lost)"]
             // There are no names if a reload has removed the output.
             let names: [String] = outputs.filter { $0.writer.takeHasDropped() }.map(\.name)
-            if !names.isEmpty { metadata["to"] = .string(names.joined(separator: ",")) }
+            if !names.isEmpty { metadata["to"] = .string(names.prefix(Self.maxLoggedNames).joined(separator: ",")) }
+            if names.count > Self.maxLoggedNames { metadata["outputs"] = "\(names.count)" }
             self.logger.warning("dropped access log lines that could not be written in time", metadata: metadata)
         }
     }

@@ -4,8 +4,8 @@ import Routing
 
 /// Decides which outputs of an access log get a line.
 final class AccessLogSelector: Sendable {
-    /// A set of outputs, with one bit for each index in ``AccessLog/outputs``.
-    typealias Outputs = UInt64
+    /// Distinct indices in ``AccessLog/outputs``.
+    typealias Outputs = [Int]
 
     /// The properties of a finished request, TCP connection or UDP session that conditions can test.
     struct Subject {
@@ -40,7 +40,7 @@ final class AccessLogSelector: Sendable {
 
     /// An entry of `outputs`; several may share a destination.
     private struct Rule {
-        var output: Outputs
+        var output: Int
         var conditions: [Condition]
         var samplePerMillion: Int?
     }
@@ -49,16 +49,20 @@ final class AccessLogSelector: Sendable {
     private let hostPatterns: HostPatternIndex
     /// For each host pattern, the host lists that cover it.
     private let hostListsByPattern: [[Int]]
+    /// For each host pattern, the rules that apply only to certain hosts and may match it.
+    private let hostRulesByPattern: [[Int]]
+    /// The rules that may match any host.
+    private let otherRules: [Int]
 
-    /// Compiles the entries of `outputs`, whose distinct destinations are `destinations`.
-    init(_ entries: [Configuration.Log.AccessOutput], destinations: [Configuration.Log.AccessDestination]) {
+    /// Compiles the entries of `outputs`, given the index of each entry's destination.
+    init(_ entries: [Configuration.Log.AccessOutput], outputIndices: [Int]) {
         var hostLists: [[Route.Host]] = []
         func add(_ hosts: [Route.Host]) -> Int? {
             guard !hosts.isEmpty else { return nil }
             hostLists.append(hosts)
             return hostLists.count - 1
         }
-        self.rules = entries.map { entry in
+        let rules: [Rule] = zip(entries, outputIndices).map { entry, output in
             let conditions: [Condition] = entry.conditions.map {
                 Condition(
                     hostList: add($0.hosts),
@@ -69,32 +73,47 @@ final class AccessLogSelector: Sendable {
                     minDuration: $0.minDuration?.nanoseconds ?? 0
                 )
             }
-            let output: Outputs = destinations.firstIndex(of: entry.destination).map { Outputs(1) << $0 } ?? 0
             return Rule(output: output, conditions: conditions, samplePerMillion: entry.samplePerMillion)
         }
         var listsByOwnPattern: [[Int]] = []
         let patterns: HostPatternIndex = HostPatternIndex(hostLists, routes: &listsByOwnPattern)
-        self.hostPatterns = patterns
-        self.hostListsByPattern = listsByOwnPattern.indices.map { pattern in
+        let listsByPattern: [[Int]] = listsByOwnPattern.indices.map { pattern in
             var lists: [Int] = []
             patterns.forEachCoveringPattern(startingAt: pattern) { lists += listsByOwnPattern[$0] }
             return lists
         }
+        var ruleByHostList: [Int: Int] = [:]
+        var otherRules: [Int] = []
+        for (index, rule) in rules.enumerated() {
+            let lists: [Int] = rule.conditions.compactMap(\.hostList)
+            if lists.isEmpty || lists.count < rule.conditions.count {
+                otherRules.append(index)
+            } else {
+                for list in lists { ruleByHostList[list] = index }
+            }
+        }
+        (self.rules, self.otherRules, self.hostPatterns) = (rules, otherRules, patterns)
+        self.hostListsByPattern = listsByPattern
+        self.hostRulesByPattern = listsByPattern.map { Set($0.compactMap { ruleByHostList[$0] }).sorted() }
     }
 
     /// Returns a number that stands for a host without a port, so that the host need not be kept until the line ends.
     func hostPattern(of host: UnsafeRawBufferPointer) -> Int { self.hostPatterns.mostSpecificPatternIndex(for: host) }
 
-    func outputs(for subject: Subject, using random: inout FastRandomGenerator) -> Outputs {
-        let isKnown: Bool = self.hostListsByPattern.indices.contains(subject.hostPattern)
-        let hostLists: [Int] = isKnown ? self.hostListsByPattern[subject.hostPattern] : []
-        var outputs: Outputs = 0
-        for rule in self.rules
-        where rule.conditions.isEmpty || rule.conditions.contains(where: { $0.matches(subject, hostLists: hostLists) })
-        {
-            if let share = rule.samplePerMillion, random.nextIntBelow(1_000_000) >= share { continue }
-            outputs |= rule.output
+    /// Replaces the contents of `outputs` with the outputs that get a line.
+    func select(_ outputs: inout Outputs, for subject: Subject, using random: inout FastRandomGenerator) {
+        let pattern: Int = self.hostListsByPattern.indices.contains(subject.hostPattern) ? subject.hostPattern : 0
+        let hostLists: [Int] = self.hostListsByPattern[pattern]
+        func apply(_ rule: Rule) {
+            guard
+                rule.conditions.isEmpty
+                    || rule.conditions.contains(where: { $0.matches(subject, hostLists: hostLists) })
+            else { return }
+            if let share = rule.samplePerMillion, random.nextIntBelow(1_000_000) >= share { return }
+            if !outputs.contains(rule.output) { outputs.append(rule.output) }
         }
-        return outputs
+        outputs.removeAll(keepingCapacity: true)
+        for index in self.hostRulesByPattern[pattern] { apply(self.rules[index]) }
+        for index in self.otherRules { apply(self.rules[index]) }
     }
 }

@@ -15,6 +15,9 @@ import Tracing
 final class PerLoopAccessLogBuffer: @unchecked Sendable {
     typealias Outputs = AccessLogSelector.Outputs
 
+    /// The growth of all batches together at which they are flushed, however many outputs there are.
+    private static let maxBufferedBytes: Int = 1 << 20
+
     let log: AccessLog
     /// Whether the outputs of a line depend on conditions or sampling.
     let isSelective: Bool
@@ -25,6 +28,10 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     let responseHeaders: [Template.ResponseHeader]
     /// The batch of each output.
     private let batches: [AccessLogBatch]
+    /// The bytes by which the batches have grown since they were last flushed together.
+    private var bufferedBytes: Int = 0
+    /// The outputs of the last line, whose storage the next line reuses.
+    private var selected: Outputs = [0]
     private var random: FastRandomGenerator = FastRandomGenerator(seed: .random(in: .min ... .max))
     private var clock = WallClock()
 
@@ -40,8 +47,11 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     /// Returns the outputs that get a line, which need not be completed if there are none.
     @inline(__always)
     func outputs(for subject: @autoclosure () -> AccessLogSelector.Subject) -> Outputs {
-        guard self.isSelective, let selector = self.log.selector else { return 1 }
-        return selector.outputs(for: subject(), using: &self.random)
+        if self.isSelective, let selector = self.log.selector {
+            let subject: AccessLogSelector.Subject = subject()
+            selector.select(&self.selected, for: subject, using: &self.random)
+        }
+        return self.selected
     }
 
     /// Returns the ``AccessLogSelector/Subject/hostPattern`` of a host, or of no host.
@@ -314,7 +324,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     ) {
         // Format the line once for several outputs, and again only for one that needs it truncated.
         var shared: [UInt8] = []
-        if outputs.nonzeroBitCount > 1 {
+        if outputs.count > 1 {
             template.writeLine(capturedValues: capturedValues, resultFields, into: &shared)
         }
         self.forEachBatch(of: outputs) { batch in
@@ -331,15 +341,20 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
 
     @inline(__always)
     private func forEachBatch(of outputs: Outputs, _ body: (AccessLogBatch) -> Void) {
-        var rest: Outputs = outputs
-        while rest != 0 {
-            body(self.batches[rest.trailingZeroBitCount])
-            rest &= rest &- 1
+        for index in outputs {
+            let batch: AccessLogBatch = self.batches[index]
+            let before: Int = batch.count
+            body(batch)
+            self.bufferedBytes &+= max(0, batch.count &- before)
         }
+        if self.bufferedBytes >= Self.maxBufferedBytes { self.flush() }
     }
 
     /// Passes the buffered access log lines to the log thread.
-    func flush() { for batch in self.batches { batch.flush() } }
+    func flush() {
+        self.bufferedBytes = 0
+        for batch in self.batches { batch.flush() }
+    }
 
     /// Flushes each line immediately from now on, since ``flush()`` is no longer called periodically.
     func flushAndStopBuffering() { for batch in self.batches { batch.stopBuffering() } }

@@ -21,7 +21,7 @@ extension PerLoopAccessLogBuffer {
         let connected = isConnected ? record.connectedAt - record.startedAt : nil
         let serverName = stream.clientHello?.serverName
         let outputs: Outputs = self.outputs(for: self.subject(of: stream, now: now))
-        guard outputs != 0 else { return }
+        guard !outputs.isEmpty else { return }
         var line = stream.worker.buffers.take()
         defer { stream.worker.buffers.recycle(line) }
         self.beginLine(

@@ -33,7 +33,7 @@ extension PerLoopAccessLogBuffer {
                 duration: record.durationNanoseconds
             )
         )
-        guard outputs != 0 else { return }
+        guard !outputs.isEmpty else { return }
         self.beginLine(&lineBuffer, client: record.clientAddress, listener: record.listenerName)
         let isWritten = self.finishL4TemplateLine(
             &lineBuffer,

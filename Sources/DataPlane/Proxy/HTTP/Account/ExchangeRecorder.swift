@@ -77,7 +77,7 @@ enum ExchangeRecorder {
                 duration: now &- record.startedAt
             )
         )
-        guard outputs != 0 else { return worker.buffers.recycle(line) }
+        guard !outputs.isEmpty else { return worker.buffers.recycle(line) }
         record.grpcStatus = exchange.connection.stream?.grpcStatus
         log.finishLine(
             &line,
