@@ -37,7 +37,7 @@ import Testing
                 mainFileName: name,
                 localPathsByRelativePath: [:],
                 includedFilesByPattern: [:],
-                allowedDirectory: "/etc"
+                allowedDirectories: ["/etc"]
             )
         )
         let tree = try #require(

@@ -4,7 +4,7 @@ import Testing
 
 /// Resource exhaustion attacks on the parser; each must produce an error, and the suite must finish in seconds.
 @Suite struct HostileConfigurationTests {
-    private static let size = Configuration.maxFileBytes
+    private static let size = 1 << 20
 
     private static func repeating(_ text: String, _ end: String = "") -> String {
         String(repeating: text, count: (size - end.utf8.count) / text.utf8.count) + end

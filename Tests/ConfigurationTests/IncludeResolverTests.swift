@@ -160,7 +160,7 @@ struct FakeHost: ConfigurationEnvironment {
         let host = host(["/etc/conf.d/1.yaml": long, "/etc/conf.d/2.yaml": long])
         #expect(
             host.failures(of: "/etc/apus.yaml") == [
-                "/etc/conf.d/2.yaml:1:1: error: must be at most 1 MiB together with the configuration files read before it; "
+                "/etc/conf.d/2.yaml:1:1: error: must be at most 16 MiB together with the configuration files read before it; "
                     + "shorten the file or split it across nodes"
             ]
         )

@@ -8,7 +8,12 @@ import Testing
     private static let own = "rollout: true\npools: {own: {backends: [\"10.0.0.1:80\"]}}\n"
 
     /// Bundles `site.yaml` as the rollout command does, and loads it as a host does.
-    private func load(_ files: [String: String], own: String = own, isProposed: Bool = true) throws -> Configuration {
+    private func load(
+        _ files: [String: String],
+        own: String = own,
+        isProposed: Bool = true,
+        directories: [String] = ["/etc/apus/shared"]
+    ) throws -> Configuration {
         let directory = Dictionary(uniqueKeysWithValues: files.map { ("work/" + $0.key, $0.value) })
         let bundle = try ConfigurationBundle(path: "work/site.yaml", in: FakeHost(files: directory))
         var host = FakeHost(
@@ -24,7 +29,7 @@ import Testing
             mainFileName: "site.yaml",
             localPathsByRelativePath: localPaths,
             includedFilesByPattern: bundle.pathsByIncludePattern,
-            allowedDirectory: "/etc/apus/shared"
+            allowedDirectories: directories
         )
         part.isProposed = isProposed
         return try Configuration.load(
@@ -78,7 +83,7 @@ import Testing
             mainFileName: "a",
             localPathsByRelativePath: [:],
             includedFilesByPattern: [:],
-            allowedDirectory: "/shared"
+            allowedDirectories: ["/shared"]
         )
         let sandbox = SandboxedRolloutEnvironment(
             rolloutFiles: files,
@@ -109,6 +114,33 @@ import Testing
         files["hosts.map"] = "a b\n"
         let configuration = try load(files)
         #expect(configuration.pools.map(\.name).sorted() == ["one", "own"] && configuration.maps.count == 1)
+    }
+
+    @Test func eachListedDirectoryIsAllowed() throws {
+        let own = "rollout: {directory: [/var/www, /run/php]}"
+        let directories = try #require(Configuration.load(yaml: own, file: "") { _ in nil }.rollouts).allowedDirectories
+        let files = Self.site("files: /var/www/a, pool: p", more: "pools: {p: {backends: ['unix:/run/php/a.sock']}}")
+        #expect(try load(files, own: own, directories: directories).pools.count == 1)
+        let failure = #expect(throws: ConfigurationErrors.self) {
+            try load(Self.site("files: /run/php-not"), own: own, directories: directories)
+        }
+        #expect(failure?.errors.first?.message.contains("below /var/www or /run/php;") == true)
+        #expect(failures(of: "rollout: {directory: [/var/www, /]}").count == 1)
+    }
+
+    @Test func sitesAddRoutesOnlyToSharedListeners() throws {
+        var files = Self.site("pool: own", more: "include: sites/*.yaml")
+        files["sites/a.yaml"] = "listeners: {web: {routes: [{match: {host: a.test}, pool: own}]}}"
+        #expect(try load(files).listeners[0].routes.map(\.limitCounterName) == ["file sites/a.yaml 0", "0"])
+        files["site.yaml"] = "include: sites/*.yaml"
+        let failure = #expect(throws: ConfigurationErrors.self) {
+            try load(files, own: Self.own + "listeners: {web: {address: ':80', pool: own}}")
+        }
+        #expect(
+            failure?.errors.map(\.message) == [
+                "is the host's own listener (apus.yaml:3); move it to the shared configuration"
+            ]
+        )
     }
 
     @Test("the shared directory and prefixed variables are readable")

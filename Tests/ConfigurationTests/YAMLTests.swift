@@ -23,7 +23,7 @@ import Testing
         let yaml = Sample.minimal + "#" + String(repeating: "x", count: Configuration.maxFileBytes)
         #expect(
             failures(of: yaml) == [
-                "apus.yaml:1:1: error: must be at most 1 MiB; shorten the file or split it across nodes"
+                "apus.yaml:1:1: error: must be at most 16 MiB; shorten the file or split it across nodes"
             ]
         )
     }

@@ -35,7 +35,7 @@ package struct ConfigurationBundle: BinaryPackable, Sendable, Equatable {
     }
 
     /// A configuration bundle's maximum total size in bytes and maximum number of files.
-    package static let limits = (size: 64 << 20, files: 2_000)
+    package static let limits = (size: 64 << 20, files: 8_192)
     /// The maximum size of a serialized configuration bundle in bytes.
     package static let maxPackedSize = limits.size + (2 << 20)
 
@@ -59,11 +59,12 @@ package struct ConfigurationBundle: BinaryPackable, Sendable, Equatable {
         var waiting: [(path: String, location: String, isYAML: Bool)] = [
             (String(path.dropFirst(directory.count)), "", true)
         ]
+        var (names, size): (Set<String>, Int) = ([], 0)
         while let (written, location, isYAML) = waiting.popLast() {
             guard let name = RolloutConfigurationFiles.normalizedPath(written) else {
                 throw BundleError(message: "\(location)\(written) is outside the directory of \(path); move it there")
             }
-            guard !files.contains(where: { $0.path == name }) else { continue }
+            guard names.insert(name).inserted else { continue }
             if isYAML, !files.isEmpty, name.contains(where: { "*?[".contains($0) }) {
                 let paths = environment.paths(matching: directory + name).map { String($0.dropFirst(directory.count)) }
                     .sorted()
@@ -77,7 +78,8 @@ package struct ConfigurationBundle: BinaryPackable, Sendable, Equatable {
                 let reason = if case .failure(let reason) = error { reason } else { "it is a directory" }
                 throw BundleError(message: "\(location)\(directory + name) cannot be read: \(reason)")
             }
-            guard files.count <= Self.limits.files, files.reduce(0, { $0 + $1.bytes.count }) <= Self.limits.size else {
+            size += files[files.count - 1].bytes.count
+            guard files.count <= Self.limits.files, size <= Self.limits.size else {
                 throw BundleError(
                     message:
                         "\(location)\(name) exceeds the limit of \(Self.limits.files) files and \(Self.limits.size >> 20) MiB"

@@ -1,9 +1,10 @@
 import Base
 
 extension Configuration {
-    /// The maximum configuration size in bytes, with includes; it fits about ten thousand backends and bounds parsing
-    /// work.
-    package static let maxFileBytes = 1 << 20
+    /// The maximum configuration size in bytes, with includes; it fits a thousand large sites and bounds parsing work.
+    package static let maxFileBytes = 16 << 20
+    /// The default size limit of a backend list in bytes, which fits about ten thousand backends.
+    package static let maxBackendListBytes = 1 << 20
 
     /// Parses and validates a configuration string.
     ///

@@ -16,7 +16,7 @@ extension Pool {
         /// The maximum size of a downloaded list in bytes, 1 KiB to 4 MiB.
         ///
         /// Default 1 MiB, the same as for a list file.
-        package var maxResponseBytes = Configuration.maxFileBytes
+        package var maxResponseBytes = Configuration.maxBackendListBytes
         /// Additional request headers, such as `authorization`.
         package var requestHeaders: [Route.HeaderLine] = []
         /// TLS settings for an https URL.

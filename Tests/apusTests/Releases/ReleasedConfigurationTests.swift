@@ -41,6 +41,8 @@ struct ReleasedConfigurationTests {
         var lines = ValueSnapshot.lines(of: configuration, at: name)
         // The release recorded `exclusive_hosts: true` as a Boolean.
         lines = lines.map { $0.replacing("hostExclusivity: strict", with: "restrictsHostToOneNamespace: true") }
+        // It allowed rollouts one directory.
+        lines = lines.map { $0.replacing(#/allowedDirectories: \[(.*)\]/#) { "allowedDirectory: \($0.1)" } }
         // Absent values are recorded only for the minimal configuration, which omits the most.
         if name != "minimal" { lines.removeAll { $0.hasSuffix(": none") || $0.hasSuffix(": []") } }
         let missing = try release.missing(in: "configurations/\(name).txt", from: lines)

@@ -148,7 +148,7 @@ struct ConfigFragmentContent: Sendable {
             "routes",
             hintIfMissing: "the routes that map requests to pools"
         )
-        let fields = list?.list(of: "routes", limit: Listener.maxStaticRoutes) ?? []
+        let fields = list?.list(of: "routes", limit: Listener.maxFragmentRoutes) ?? []
         var read: [(listener: String, route: Route, path: String)] = fields.enumerated().compactMap { index, field in
             guard var route = Route.read(field, pools: pools, access: access)?.route else { return nil }
             route.keepsClientRequestID = fragment.keepsClientRequestID

@@ -41,7 +41,7 @@ struct DynamicRouteMerger {
         if var route = listener.routes.dropFirst(first.count).first {
             // Nodes identify a route's shared limit counters by the route's index. The catch-all follows the dynamic
             // routes, whose number varies by node, so use its index in the configuration file.
-            route.limitCounterName = "\(first.count)"
+            route.limitCounterName = route.limitCounterName ?? "\(first.count)"
             catchAllGroups = [DynamicRouteGroup(bucket: DynamicRouteGroup.wildcardBucketIndex, routes: [route])]
         }
         for route in first

@@ -1,8 +1,10 @@
 extension Configuration {
     /// The `rollout` section: the host receives part of its configuration from the cluster.
     package struct Rollouts: Sendable, Equatable {
-        /// The only local directory whose files a rolled-out configuration may reference.
-        package var allowedDirectory = "/etc/apus/shared"
+        private static let maxDirectories: Int = 64
+
+        /// The only local directories whose files a rolled-out configuration may reference.
+        package var allowedDirectories: [String] = ["/etc/apus/shared"]
         /// The file of tokens that authorize rollouts over TCP; nil, the default, allows only Unix sockets.
         package var tokenFile: String?
 
@@ -10,8 +12,8 @@ extension Configuration {
             guard case .mapping = field.value else { return field.boolean() == true ? Self() : nil }
             guard let section = ConfigurationSection(field, keys: ["directory", "token_file"]) else { return nil }
             var rollouts = Self()
-            rollouts.allowedDirectory = section.read("directory", default: rollouts.allowedDirectory) {
-                $0.absolutePath(of: "a directory")
+            if let list = section.field("directory")?.list(of: "directories", limit: maxDirectories) {
+                rollouts.allowedDirectories = list.compactMap { $0.absolutePath(of: "a directory") }
             }
             rollouts.tokenFile = section.readOptional("token_file") { field in
                 let path = field.absolutePath(of: "a file")
@@ -25,7 +27,7 @@ extension Configuration {
 
 /// The files of a cluster-wide configuration rollout, mapped to this host's paths.
 ///
-/// A rollout must not control the host: it cannot name programs, or files and sockets outside one directory.
+/// A rollout must not control the host: it cannot name programs, or files and sockets outside certain directories.
 package struct RolloutConfigurationFiles: Sendable {
     /// The prefix of the environment variables that a rollout may read.
     static let environmentVariablePrefix = "APUS_SHARED_"
@@ -36,8 +38,8 @@ package struct RolloutConfigurationFiles: Sendable {
     package var localPathsByRelativePath: [String: String]
     /// The files that each `include` pattern matched.
     package var includedFilesByPattern: [String: [String]]
-    /// The only local directory whose files a rolled-out configuration may reference.
-    package var allowedDirectory: String
+    /// The only local directories whose files a rolled-out configuration may reference; relative paths start at the first.
+    package var allowedDirectories: [String]
     /// Whether the rollout is being validated; a stored revision must load despite restrictions that were added since.
     package var isProposed: Bool = false
 
@@ -45,10 +47,10 @@ package struct RolloutConfigurationFiles: Sendable {
         mainFileName: String,
         localPathsByRelativePath: [String: String],
         includedFilesByPattern: [String: [String]],
-        allowedDirectory: String
+        allowedDirectories: [String]
     ) {
-        (self.mainFileName, self.localPathsByRelativePath, self.includedFilesByPattern, self.allowedDirectory) = (
-            mainFileName, localPathsByRelativePath, includedFilesByPattern, allowedDirectory
+        (self.mainFileName, self.localPathsByRelativePath, self.includedFilesByPattern, self.allowedDirectories) = (
+            mainFileName, localPathsByRelativePath, includedFilesByPattern, allowedDirectories
         )
     }
 
@@ -60,10 +62,12 @@ package struct RolloutConfigurationFiles: Sendable {
 
     /// The absolute path of a local file; nil if it is outside `rollout.directory`.
     func pathInAllowedDirectory(_ path: String) -> String? {
-        guard let plain = Self.normalizedPath(path) else { return nil }
-        let whole = path.hasPrefix("/") ? "/" + plain : "\(allowedDirectory)/\(plain)"
-        return (whole + "/").utf8.starts(with: (allowedDirectory + "/").utf8) ? whole : nil
+        guard let plain = Self.normalizedPath(path), let first = allowedDirectories.first else { return nil }
+        let whole = path.hasPrefix("/") ? "/" + plain : "\(first)/\(plain)"
+        return allowedDirectories.contains { (whole + "/").utf8.starts(with: ($0 + "/").utf8) } ? whole : nil
     }
+
+    fileprivate var directoriesText: String { DiagnosticFormatter.joinedWithOr(allowedDirectories) }
 
     /// Resolves a path in a rollout to the local copy of a bundled file, or else to a file in `rollout.directory`.
     func localPath(of path: String) -> String? {
@@ -79,7 +83,7 @@ struct SandboxedRolloutEnvironment: ConfigurationEnvironment {
 
     func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] {
         guard let resolved = rolloutFiles.localPath(of: path) else {
-            throw .failure("a shared configuration may only name files below \(rolloutFiles.allowedDirectory)")
+            throw .failure("a shared configuration may only name files below \(rolloutFiles.directoriesText)")
         }
         return try hostEnvironment.readFile(at: resolved)
     }
@@ -115,7 +119,7 @@ extension ConfigurationValue {
         guard let resolved = allowsRolloutFile ? rollout.localPath(of: text) : rollout.pathInAllowedDirectory(text)
         else {
             reportError(
-                "a shared configuration may only name files and sockets below \(rollout.allowedDirectory); "
+                "a shared configuration may only name files and sockets below \(rollout.directoriesText); "
                     + "move it there, or configure it in the host's own file"
             )
             return nil

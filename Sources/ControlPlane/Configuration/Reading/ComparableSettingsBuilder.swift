@@ -202,7 +202,7 @@ extension ConfigurationTree {
     }
 
     /// The elements of a list, or else the value itself.
-    fileprivate var elements: [ConfigurationTree] { if case .list(let elements) = value { elements } else { [self] } }
+    var elements: [ConfigurationTree] { if case .list(let elements) = value { elements } else { [self] } }
 
     fileprivate var isList: Bool { if case .list = value { true } else { false } }
 

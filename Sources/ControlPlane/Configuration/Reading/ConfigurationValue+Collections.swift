@@ -66,13 +66,18 @@ extension ConfigurationValue {
     func schemaPath(of key: String) -> String { schemaPath.isEmpty ? key : "\(schemaPath).\(key)" }
 
     private func listElements(_ trees: [ConfigurationTree]) -> [ConfigurationValue] {
-        trees.enumerated().map { index, tree in
-            ConfigurationValue(
+        // Several files may add to one list, so each counts its own elements.
+        var countsByFile: [Int: Int] = [:]
+        return trees.map { tree in
+            let index: Int = countsByFile[tree.location.fileIndex] ?? 0
+            countsByFile[tree.location.fileIndex] = index + 1
+            return ConfigurationValue(
                 value: tree.value,
                 location: tree.location,
                 keyPath: "\(keyPath)[\(index)]",
                 report: report,
-                schemaPath: schemaPath
+                schemaPath: schemaPath,
+                position: index
             )
         }
     }

@@ -9,6 +9,8 @@ struct ConfigurationValue {
     var report: ValidationReport
     /// The value's configuration key path without user-defined names and list indices: `pools.tls.ca` for `pools.api.tls.ca`.
     var schemaPath: String = ""
+    /// The index of a list element among those of its file.
+    var position: Int = 0
 
     /// Reports an error at this value.
     func reportError(_ message: String) {

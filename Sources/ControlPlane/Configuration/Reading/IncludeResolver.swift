@@ -1,14 +1,14 @@
 /// Reads a configuration file and its includes into one tree.
 ///
-/// Each section belongs to one file, except that `listeners` and `pools` may span several. Included files follow the
-/// including file.
+/// Each section belongs to one file, except that `listeners`, `pools` and `maps` may span several, and that a file may
+/// make ``SiteAdditions``. Included files follow the including file.
 struct IncludeResolver {
     /// The maximum number of files in a configuration.
-    static let maxFiles = 1_000
+    static let maxFiles = 4_096
     /// The top-level configuration sections whose entries may be spread over several files.
-    private static let mergeableSections: Set<String> = ["listeners", "pools"]
+    private static let mergeableSections: Set<String> = ["listeners", "pools", "maps"]
     /// The additional top-level sections whose entries may come from both local files and a cluster-wide configuration rollout.
-    private static let sectionsMergeableWithRollout: Set<String> = ["maps", "certificates"]
+    private static let sectionsMergeableWithRollout: Set<String> = ["certificates"]
 
     private let report: ValidationReport
     private var environment: any ConfigurationEnvironment
@@ -23,6 +23,9 @@ struct IncludeResolver {
     /// The index of each top-level section in `sections`, by name.
     private var sectionIndicesByName: [String: Int] = [:]
     private var entryLocations: [String: SourceLocation] = [:]
+    /// The entries that later files add to each section, by its index.
+    private var laterEntries: [Int: [ConfigurationTree.Entry]] = [:]
+    private var additions: SiteAdditions
 
     /// An included file that has not been read yet, with the `include` entry that references it.
     private struct PendingFile {
@@ -34,6 +37,7 @@ struct IncludeResolver {
     init(report: ValidationReport, environment: any ConfigurationEnvironment) {
         self.report = report
         self.environment = environment
+        self.additions = SiteAdditions(report: report)
     }
 
     /// Returns the merged tree; reports an error and returns nil if a file cannot be read.
@@ -62,8 +66,15 @@ struct IncludeResolver {
             ]
             while let next = pendingFiles.popLast() { read(next) }
         }
+        guard allFilesWereRead else { return nil }
+        for (index, later) in laterEntries {
+            if case .mapping(let first) = sections[index].tree.value {
+                sections[index].tree.value = .mapping(first + later)
+            }
+        }
         root.value = .mapping(sections)
-        return allFilesWereRead ? root : nil
+        additions.apply(to: &root)
+        return root
     }
 
     private mutating func parseFile(_ bytes: [UInt8], fileIndex: Int, path: String) -> ConfigurationTree? {
@@ -77,7 +88,10 @@ struct IncludeResolver {
             let remedy = "shorten the file or split it across nodes"
             let what = fileIndex == 0 ? "" : " together with the configuration files read before it"
             // The message omits the actual size, which is unknown because an oversized file is only partly read.
-            fail("must be at most 1 MiB\(what); \(remedy)", at: SourceLocation(line: 1, column: 1))
+            fail(
+                "must be at most \(Configuration.maxFileBytes >> 20) MiB\(what); \(remedy)",
+                at: SourceLocation(line: 1, column: 1)
+            )
             return nil
         }
         do throws(YAMLSourceText.Problem) {
@@ -139,7 +153,10 @@ struct IncludeResolver {
     /// Adds a file's sections and queues its includes.
     private mutating func addSections(_ entries: [ConfigurationTree.Entry], fromFile path: String) {
         // Keys with the `x-` prefix only hold YAML anchors.
-        for entry in entries where !entry.key.hasPrefix("x-") && isSectionAllowed(entry) {
+        for section in entries where !section.key.hasPrefix("x-") && isSectionAllowed(section) {
+            guard let entry = section.keyLocation.fileIndex == 0 ? section : additions.take(from: section) else {
+                continue
+            }
             if entry.key == "include" {
                 pendingFiles += includedFiles(of: entry, in: Self.directory(of: path)).reversed()
             } else if let index = sectionIndicesByName[entry.key] {
@@ -174,22 +191,23 @@ struct IncludeResolver {
     private mutating func merge(_ entry: ConfigurationTree.Entry, intoSectionAt index: Int) {
         let isSplit = report.rollout != nil && Self.sectionsMergeableWithRollout.contains(entry.key)
         guard Self.mergeableSections.contains(entry.key) || isSplit, case .mapping(let more) = entry.tree.value,
-            case .mapping(let present) = sections[index].tree.value
+            case .mapping = sections[index].tree.value
         else {
             let location = report.formattedLocation(of: sections[index].keyLocation)
             report.addError(
-                "is already defined at \(location); keep one",
+                "is already defined at \(location); keep one"
+                    + (entry.key == "log" ? ", or only 'access.outputs' here" : ""),
                 path: DiagnosticFormatter.sanitized(entry.key),
                 at: entry.keyLocation
             )
             return
         }
-        var joined = present
         for one in more {
             let path = "\(entry.key).\(one.key)"
             if let owner = entryLocations[path] {
+                let remedy: String = entry.key == "listeners" ? "only 'routes' here" : "one"
                 let message =
-                    "is already defined at \(report.formattedLocation(of: owner)); give it another name, or keep one"
+                    "is already defined at \(report.formattedLocation(of: owner)); give it another name, or keep \(remedy)"
                 report.addError(
                     message,
                     path: DiagnosticFormatter.keyPath(entry.key, appending: one.key),
@@ -197,10 +215,9 @@ struct IncludeResolver {
                 )
             } else {
                 entryLocations[path] = one.keyLocation
-                joined.append(one)
+                laterEntries[index, default: []].append(one)
             }
         }
-        sections[index].tree.value = .mapping(joined)
     }
 
     /// The files that an `include` names, in their order.
@@ -226,7 +243,7 @@ struct IncludeResolver {
     }
 
     /// The base directory for a file's relative paths: empty, or with a trailing `/`.
-    private static func directory(of path: String) -> String {
+    static func directory(of path: String) -> String {
         path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
     }
 }

@@ -38,6 +38,8 @@ final class ValidationReport {
     /// The configuration from a cluster-wide rollout, if any, and the index of its first file; all later files belong
     /// to it.
     private(set) var rollout: (part: RolloutConfigurationFiles, firstSource: Int)?
+    /// Where the rollout's files are stored on this host.
+    private var bundledPaths: Set<String> = []
     private var spellingHintCount = 0
     var secretTracker: SecretTracker = SecretTracker()
 
@@ -62,7 +64,10 @@ final class ValidationReport {
     }
 
     /// Marks all configuration files registered from now on as coming from a rollout.
-    func beginRolloutFiles(_ rolloutFiles: RolloutConfigurationFiles) { rollout = (rolloutFiles, sourceFiles.count) }
+    func beginRolloutFiles(_ rolloutFiles: RolloutConfigurationFiles) {
+        rollout = (rolloutFiles, sourceFiles.count)
+        bundledPaths = Set(rolloutFiles.localPathsByRelativePath.values)
+    }
 
     /// Stores a file's text, so that lines with errors can be searched for invisible characters.
     func setSourceText(_ text: String, ofFileAt fileIndex: Int) {
@@ -76,6 +81,11 @@ final class ValidationReport {
 
     /// Returns the name of the file or fragment that contains a location.
     func sourceName(of location: SourceLocation) -> String { sourceFiles[location.fileIndex].name }
+
+    /// Returns a file's path relative to the main file, which is the same on hosts that keep them in different places.
+    func relativeName(of location: SourceLocation) -> String {
+        String(sourceName(of: location).trimmingPrefix(IncludeResolver.directory(of: sourceFiles[0].name)))
+    }
 
     /// Adds an error, by default for the file as a whole.
     func addError(
@@ -154,7 +164,7 @@ final class ValidationReport {
         // A rolled-out configuration may reference files in only one directory. Check that here too, because some
         // settings are not parsed with `absolutePath`.
         if let fragment = field.rolloutFiles, let path = file.path,
-            !fragment.localPathsByRelativePath.values.contains(path),
+            !bundledPaths.contains(path),
             field.resolveRolloutPath(path, in: fragment) == nil
         {
             return
@@ -167,8 +177,13 @@ final class ValidationReport {
         regex checkRegex: (String) -> String?,
         file checkFile: (ReferencedFile) -> [ReferencedFileDiagnostic]
     ) {
+        // Many routes have the same regex or file.
+        let regexProblems: [String: String?] = Dictionary(
+            uniqueKeysWithValues: Set(pendingRegexChecks.map(\.text)).map { ($0, checkRegex($0)) }
+        )
+        var fileProblems: [ReferencedFile: [ReferencedFileDiagnostic]] = [:]
         for regex in pendingRegexChecks {
-            if let problem = checkRegex(regex.text) {
+            if case let problem?? = regexProblems[regex.text] {
                 addError(
                     "must be a regular expression (PCRE2): \(DiagnosticFormatter.sanitized(problem))",
                     path: regex.path,
@@ -186,7 +201,9 @@ final class ValidationReport {
                     at: location
                 )
             }
-            for problem in checkFile(file) {
+            let problems: [ReferencedFileDiagnostic] = fileProblems[file] ?? checkFile(file)
+            fileProblems[file] = problems
+            for problem in problems {
                 if problem.isWarning {
                     warn(problem.message, path: path, at: location)
                 } else {
@@ -204,8 +221,8 @@ final class ValidationReport {
             warnings += deferredWarnings
             return nil
         }
-        for (number, source) in sourceFiles.enumerated() {
-            let lines = Set(errors.lazy.map(\.location).filter { $0.fileIndex == number }.map(\.line))
+        for (number, locations) in Dictionary(grouping: errors.map(\.location), by: \.fileIndex) {
+            let (source, lines) = (sourceFiles[number], Set(locations.map(\.line)))
             for problem in InvisibleCharacterChecker.problems(in: source.text, onLines: lines).prefix(
                 Self.maxSpellingHints
             ) {

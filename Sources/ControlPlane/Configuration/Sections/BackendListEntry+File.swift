@@ -10,7 +10,7 @@ extension BackendListEntry {
     package static func parseList(
         bytes: [UInt8],
         file: String,
-        maxSize: Int = Configuration.maxFileBytes
+        maxSize: Int = Configuration.maxBackendListBytes
     ) throws(ConfigurationErrors) -> [Self] {
         if bytes.count <= maxSize, let list = parseAddressLines(of: bytes) { return list }
         let report = ValidationReport(file: file)

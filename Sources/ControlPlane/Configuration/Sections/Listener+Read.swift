@@ -1,6 +1,6 @@
 extension Listener {
-    /// The maximum number of static routes per listener.
-    package static let maxStaticRoutes = 4_096
+    /// The maximum number of routes that one container or Kubernetes object adds to a listener.
+    package static let maxFragmentRoutes = 4_096
 
     /// Reads an entry of `listeners`; nil when it has no usable address.
     static func read(_ entry: ConfigurationMappingEntry, pools: PoolNameResolver) -> Listener? {
@@ -128,10 +128,18 @@ extension Listener {
     private static func readRoutes(_ list: ConfigurationValue, pools: PoolNameResolver, access: AccessSettings)
         -> [Route]
     {
-        list.readRoutes(limit: maxStaticRoutes, matching: "request") { field in
-            Route.read(field, pools: pools, access: access).map {
-                ($0.route, $0.isCatchAll && $0.route.schemeIfSchemeOnlyRedirect == nil)
+        var index: Int = 0
+        return list.readRoutes(limit: DynamicRouteMerger.maxRoutes, matching: "request") { field in
+            defer { index += 1 }
+            guard var (route, isCatchAll) = Route.read(field, pools: pools, access: access) else { return nil }
+            // Limits are identified by the route's file and its position there, so that another site resets none.
+            if field.location.fileIndex != list.location.fileIndex {
+                route.limitCounterName = "file \(field.report.relativeName(of: field.location)) \(field.position)"
+            } else if field.position != index {
+                route.limitCounterName = "\(field.position)"
             }
+            if route.schemeIfSchemeOnlyRedirect != nil { isCatchAll = false }
+            return (route, isCatchAll)
         }
     }
 }
@@ -141,15 +149,17 @@ extension ConfigurationValue {
     func readRoutes<Entry>(limit: Int, matching subject: String, _ read: (Self) -> (route: Entry, isCatchAll: Bool)?)
         -> [Entry]
     {
-        var catchAll: String?
+        var catchAll: ConfigurationValue?
         return list(of: "routes", limit: limit).compactMap { field in
             if let catchAll {
-                field.reportError(
-                    "never matches, because \(catchAll) matches every \(subject); move that route to the end"
-                )
+                let isSameFile: Bool = catchAll.location.fileIndex == field.location.fileIndex
+                let other: String =
+                    catchAll.keyPath + (isSameFile ? "" : " (\(report.formattedLocation(of: catchAll.location)))")
+                let remedy: String = isSameFile ? "move that route to the end" : "give one of them a 'match'"
+                field.reportError("never matches, because \(other) matches every \(subject); \(remedy)")
             }
             guard let (route, isCatchAll) = read(field) else { return nil }
-            if isCatchAll, catchAll == nil { catchAll = field.keyPath }
+            if isCatchAll, catchAll == nil { catchAll = field }
             return route
         }
     }

@@ -49,6 +49,7 @@ struct ShadowedRouteChecker {
         guard checker.routes.count > 1, field.report.errors.isEmpty,
             let fields = field.entry("routes")?.list(of: "routes", limit: .max), fields.count == checker.routes.count
         else { return }
+        checker.warnOfSharedHosts(fields)
         for (index, route) in fields.enumerated() {
             guard let earlier = checker.addAndFindShadowingRoute(index) else { continue }
             let protection =
@@ -59,6 +60,22 @@ struct ShadowedRouteChecker {
                 "\(effect), because the first matching route wins; move it before \(fields[earlier].keyPath) "
                     + "(\(field.report.formattedLocation(of: fields[earlier].location))), or remove it"
             )
+        }
+    }
+
+    /// Warns once for each file that has routes for a host of an earlier file.
+    private func warnOfSharedHosts(_ fields: [ConfigurationValue]) {
+        var lastClaims: [Route.Host: SourceLocation] = [:]
+        for (route, field) in zip(routes, fields) {
+            for host in route.match.hosts {
+                guard let other = lastClaims.updateValue(field.location, forKey: host),
+                    other.fileIndex != field.location.fileIndex
+                else { continue }
+                let name: String = ExclusiveHostAndPath(host: host, path: nil).displayText
+                field.reportWarning(
+                    "\(name) also has a route at \(field.report.formattedLocation(of: other)); keep a host's routes in one file"
+                )
+            }
         }
     }
 

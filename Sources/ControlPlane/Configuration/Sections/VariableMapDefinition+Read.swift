@@ -1,6 +1,6 @@
 extension VariableMapDefinition {
     /// The maximum number of maps.
-    private static let maxMaps = 1_024
+    private static let maxMaps = 4_096
     /// The maximum number of entries in a map table written in the configuration; a separate map file may have more.
     private static let maxInlineEntries = 20_000
 

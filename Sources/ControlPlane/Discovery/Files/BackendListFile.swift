@@ -52,7 +52,7 @@ package struct BackendListFile: Sendable {
     private static func readBytes(of descriptor: CInt, size: Int) throws(ReadFailure) -> [UInt8] {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: min(max(4_095, size), 65_535) + 1)
-        while bytes.count <= Configuration.maxFileBytes {
+        while bytes.count <= Configuration.maxBackendListBytes {
             let count = read(descriptor, &chunk, chunk.count)
             if count < 0, errno == EINTR { continue }
             guard count >= 0 else { throw ReadFailure(code: errno) }

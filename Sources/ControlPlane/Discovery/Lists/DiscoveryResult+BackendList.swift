@@ -8,7 +8,8 @@ extension DiscoveryResult<BackendListEntry> {
     ///   - name: The name to use in errors.
     ///   - maxSize: The maximum size in bytes.
     ///   - lifetime: How long the result is valid.
-    init(list bytes: [UInt8], named name: String, maxSize: Int = Configuration.maxFileBytes, lifetime: Duration) {
+    init(list bytes: [UInt8], named name: String, maxSize: Int = Configuration.maxBackendListBytes, lifetime: Duration)
+    {
         do throws(ConfigurationErrors) {
             let list = try BackendListEntry.parseList(bytes: bytes, file: name, maxSize: maxSize)
             self =

@@ -127,7 +127,7 @@ struct RolloutStore: Sendable {
             mainFileName: first.path,
             localPathsByRelativePath: localPaths,
             includedFilesByPattern: bundle.pathsByIncludePattern,
-            allowedDirectory: self.settings.allowedDirectory
+            allowedDirectories: self.settings.allowedDirectories
         )
     }
 

@@ -57,7 +57,7 @@ extension IngressRouteBuilder {
         var redirects: [SnippetRedirect] = redirects
         let pathCount: Int = max(1, managedIngress.paths.count) * (1 + managedIngress.aliases.count)
         // Leave half of the routes to the paths themselves.
-        if redirects.count * pathCount > ApusConfiguration.Listener.maxStaticRoutes / 2 {
+        if redirects.count * pathCount > ApusConfiguration.Listener.maxFragmentRoutes / 2 {
             annotations.warn("spec.rules", "the rewrites in snippets are ignored; use fewer rewrites, paths or aliases")
             redirects = Array(redirects.filter(\.upgradesToHTTPS).prefix(1))
         }

@@ -141,7 +141,7 @@ final class IngressRouteBuilder {
     ///
     /// If the `server-alias` hostnames would need too many routes, omits them and disables the Ingress.
     private func hostsWithinRouteLimit() -> [String: IngressSharedHostnameSettings] {
-        let limit = ApusConfiguration.Listener.maxStaticRoutes
+        let limit = ApusConfiguration.Listener.maxFragmentRoutes
         let pathsPerAlias = managedIngress.paths.count { $0.host == managedIngress.hosts[0] }
         guard Set(managedIngress.aliases).count * max(1, pathsPerAlias) > limit else {
             return translationInputs.sharedSettingsByHost
