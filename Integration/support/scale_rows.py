@@ -143,6 +143,11 @@ def routes(trial, count):
     trial.requests = [("/tiny", {"host": f"h{half - 1}.test"})]
 
 
+def stream_routes(trial: Trial, count: int) -> None:
+    listed = several(count, lambda number: f"{{match: {{sni: h{number}.test}}, pool: a}}")
+    trial.listeners.append(f'streams: {{address: "127.0.0.1:0", protocol: tcp, routes: [{listed}]}}')
+
+
 def datagram_routes(trial, count):
     listed = several(count, lambda number: f"{{match: {{client: 10.0.0.{number % 256}}}, pool: a}}")
     trial.listeners.append(f'datagrams: {{address: "127.0.0.1:0", protocol: udp, routes: [{listed}]}}')
@@ -332,6 +337,7 @@ ROWS = {
     "pools": pools,
     "backends of a pool": backends,
     "routes of a listener": routes,
+    "routes of a TCP listener": stream_routes,
     "routes of a UDP listener": datagram_routes,
     "hosts of a route": hosts,
     "methods of a route": methods,

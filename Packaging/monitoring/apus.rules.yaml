@@ -125,7 +125,7 @@ groups:
       - alert: ApusProblem
         # This rule covers the problems that no other does, including a backend that is down on only some nodes.
         expr: >-
-          max by (kind, pool) (apus_problems{kind=~"active_backend|member_blocked|configuration_source|revision|state_file"}) > 0
+          max by (kind, pool) (apus_problems{kind=~"active_backend|member_blocked|configuration_source|revision|state_file|unusable_file"}) > 0
           or max by (kind, pool) (max_over_time(apus_problems{kind="proxy_header"}[1m])) > 0
           or max by (kind, pool) (apus_problems{kind="backend_down"}) > 0 unless on (pool) ALERTS{alertname="ApusBackendDown"}
         for: 10m

@@ -35,7 +35,7 @@ struct ConfigurationFileArguments: ParsableArguments {
     ///
     /// On failure, prints one error per line and exits with 78.
     ///
-    /// `isStrict` makes expired or not yet valid certificates an error. `host` describes the instances that share the
+    /// `isStrict` makes expired or not yet valid certificates and routes' unusable files errors. `host` describes the instances that share the
     /// file.
     func load(isStrict: Bool = false, on host: LocalMachineInfo = LocalMachineInfo()) throws -> Configuration {
         do {
@@ -56,6 +56,7 @@ struct ConfigurationFileArguments: ParsableArguments {
     ) throws(InvalidConfigurationError) -> Configuration {
         let host = HostConfigurationEnvironment()
         var shared = shared
+        shared.toleratesRouteFiles = !isStrict
         shared.checkDirectoryWritable = { HostConfigurationEnvironment.writeAccessError(forDirectory: $0) }
         let bytes: [UInt8]
         do {

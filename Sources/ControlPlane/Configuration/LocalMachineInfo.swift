@@ -14,6 +14,8 @@ package struct LocalMachineInfo: Sendable {
     package var inaccessibleDirectories: [String] = []
     /// Whether the host is being upgraded from the previous release, which fills ``Configuration/upgradeSteps``.
     package var isUpgrading: Bool = false
+    /// Whether a problem with a route's page, password file, key set or directory is only a warning, since it affects no other route.
+    package var toleratesRouteFiles: Bool = false
     /// Returns why the node cannot create files in a directory, or nil if it can.
     package var checkDirectoryWritable: @Sendable (_ path: String) -> String? = { _ in nil }
     /// Returns why the node cannot write a log file or create a Unix socket at a path, or nil if it can.

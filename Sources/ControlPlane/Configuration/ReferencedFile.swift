@@ -41,8 +41,16 @@ package enum ReferencedFile: Sendable, Hashable {
     /// A map file, with the match type and case sensitivity of its keys.
     case map(String, VariableMapDefinition.Kind, ignoresCase: Bool)
 
+    /// Whether the node can serve other routes without the file.
+    var isDispensable: Bool {
+        switch self {
+        case .errorPage, .users, .jwks, .directory: true
+        default: false
+        }
+    }
+
     /// The file's path; nil for inline content.
-    var path: String? {
+    package var path: String? {
         switch self {
         case .certificate(let path), .key(let path, _), .caFile(let path), .crlFile(let path, _),
             .sharedKeys(let path), .clusterKeys(let path), .adminTokens(let path), .accountKey(let path),

@@ -244,6 +244,7 @@ extension ProxyServer {
         -> ListenerReloadPlan
     {
         try self.listenerResources.loadResources(for: configuration)
+        if cause == .file { self.listenerResources.authCache.forgetSharedFiles() }
         var plan = ListenerReloadPlan()
         plan.removed = listeners
         do {

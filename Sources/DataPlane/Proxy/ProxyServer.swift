@@ -278,12 +278,27 @@ package final class ProxyServer: Sendable {
         }
     }
 
-    /// Starts reloading the certificate, password, key and map files that have changed.
+    /// Starts reloading the certificate, password, key, map and error page files that have changed.
     package func refreshFiles() {
         let (listeners, pools) = self.state.withLockedValue { ($0.listeners, $0.pools) }
         self.certificateMonitor.reloadChangedCertificates(listeners: listeners, pools: pools)
         self.authKeyRefresher.reloadAuthFiles()
         self.listenerResources.mapLoader.reloadChangedFiles(self.logger)
+        for page in self.errorPageFiles {
+            page.reloadInBackground { [logger] result in
+                guard case .rejected(let reason) = result else { return }
+                logger.error("failed to reload error page; keeping the previous one", metadata: ["reason": "\(reason)"])
+            }
+        }
+    }
+
+    private var errorPageFiles: [any ReloadableFromFiles] {
+        self.state.withLockedValue { $0.listeners }.flatMap(\.routes.errorPages.files)
+    }
+
+    /// Why each unusable error page, password file or JWT key file cannot be loaded.
+    package var fileErrors: Set<String> {
+        Set((self.errorPageFiles + self.listenerResources.authCache.watchedAuthFiles).compactMap(\.changeTracker.error))
     }
 
     /// Starts polling the files of `file_exists` conditions.

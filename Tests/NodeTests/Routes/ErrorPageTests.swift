@@ -63,7 +63,6 @@ struct ErrorPageTests {
             )
             #expect(try client.get("/said").text == "no")
             _ = try directory.write("404.html", "new")
-            #expect(try client.get("/x").text != "new")
             try await node.reload(yaml)
             #expect(try client.get("/x").text == "new")
         }

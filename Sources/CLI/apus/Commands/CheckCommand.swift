@@ -10,7 +10,7 @@ struct CheckCommand: AsyncParsableCommand {
 
     @OptionGroup var file: ConfigurationFileArguments
 
-    @Flag(help: "Treat expired or not yet valid certificates as warnings, as a running node does.")
+    @Flag(help: "Treat expired certificates and routes' unusable files as warnings, as a running node does.")
     var allowExpired = false
 
     @Flag(help: "Also fail for settings that reject traffic which 0.6.0 served, and print each upgrade step.")

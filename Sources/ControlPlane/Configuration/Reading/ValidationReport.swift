@@ -28,7 +28,8 @@ final class ValidationReport {
     /// Storing their `ConfigurationValue`s, which reference this report, would create a reference cycle.
     private var pendingRegexChecks: [(text: String, path: String, location: SourceLocation)] = []
     /// Referenced files for the caller to validate.
-    private var pendingFileChecks: [(file: ReferencedFile, path: String, location: SourceLocation)] = []
+    private var pendingFileChecks: [(file: ReferencedFile, path: String, location: SourceLocation, isOptional: Bool)] =
+        []
     /// The map names that templates may use.
     var mapNames: [String] = []
     /// The first rate limit of each name, with which the others must agree.
@@ -169,7 +170,9 @@ final class ValidationReport {
         {
             return
         }
-        pendingFileChecks.append((file, field.keyPath, field.location))
+        let isOptional: Bool =
+            host.toleratesRouteFiles && file.isDispensable && field.schemaPath.hasPrefix("listeners.routes.")
+        pendingFileChecks.append((file, field.keyPath, field.location, isOptional))
     }
 
     /// Validates the queued regexes and files with the callbacks passed to `Configuration.load`.
@@ -191,7 +194,7 @@ final class ValidationReport {
                 )
             }
         }
-        for (file, path, location) in pendingFileChecks {
+        for (file, path, location, isOptional) in pendingFileChecks {
             if let name = file.path,
                 let directory = host.inaccessibleDirectories.first(where: { name.hasPrefix($0 + "/") })
             {
@@ -201,10 +204,12 @@ final class ValidationReport {
                     at: location
                 )
             }
+            // A site names its file in each of its routes, and one warning is enough.
+            if isOptional, fileProblems[file] != nil { continue }
             let problems: [ReferencedFileDiagnostic] = fileProblems[file] ?? checkFile(file)
             fileProblems[file] = problems
             for problem in problems {
-                if problem.isWarning {
+                if problem.isWarning || isOptional {
                     warn(problem.message, path: path, at: location)
                 } else {
                     addError(problem.message, path: path, at: location)

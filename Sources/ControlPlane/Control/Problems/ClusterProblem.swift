@@ -31,6 +31,7 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         case certificate = "certificate"
         case renewalOverdue = "renewal_overdue"
         case stateFile = "state_file"
+        case unusableFile = "unusable_file"
         case configurationSource = "configuration_source"
     }
 

@@ -8,8 +8,8 @@ extension NodeProblem {
     /// How long a node lists the crash of its previous run.
     private static let crashListingTime: Duration = .seconds(3_600)
 
-    /// Returns the problems with the node's previous run, configuration, certificate orders, state files and backend lists.
-    static func current(_ readiness: NodeReadiness, _ discovery: Discovery) -> [NodeProblem] {
+    /// Returns the problems with the node's previous run, configuration, certificate orders, files and backend lists.
+    static func current(_ readiness: NodeReadiness, _ discovery: Discovery, fileErrors: Set<String>) -> [NodeProblem] {
         var problems: [NodeProblem] = []
         if let time = readiness.crashDetectedAt.withLockedValue({ $0 }), .now - time < Self.crashListingTime {
             problems.append(NodeProblem(.warning, .crashed, "crashed or was killed, and has restarted; see its log"))
@@ -29,6 +29,10 @@ extension NodeProblem {
         if let text = onDemand.overdueProblem { problems.append(NodeProblem(.warning, .renewalOverdue, text)) }
         problems += readiness.stateFiles.errors.map {
             NodeProblem(.warning, .stateFile, "cannot save \($0); check node.state_directory and its disk")
+        }
+        if let first = fileErrors.min() {
+            let more: String = fileErrors.count > 1 ? " (and \(fileErrors.count - 1) more; see apus check)" : ""
+            problems.append(NodeProblem(.warning, .unusableFile, "cannot use \(first)\(more)"))
         }
         var reportedPools: Set<String> = []
         for source in discovery.sourceStatuses {

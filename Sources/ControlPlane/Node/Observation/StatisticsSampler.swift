@@ -171,7 +171,7 @@ final class StatisticsSampler: Service {
         var report = whole ?? Self.unpack(packed, withRatesOf: rateMeter)
         report.sourceDiagnostics = self.dynamicSourceErrors.withLockedValue { $0 }
         report.problems = self.state.withLockedValue { $0.localErrors.problems }
-        report.problems += NodeProblem.current(self.readiness, self.discovery)
+        report.problems += NodeProblem.current(self.readiness, self.discovery, fileErrors: self.proxy.fileErrors)
         report.recentLogMessages = NodeLog.shared.recentMessages.retainedMessages.map { message in
             LoggedMessage(unixSeconds: message.time, level: message.level.rawValue, text: message.text)
         }

@@ -58,10 +58,8 @@ struct RolloutValidator: Sendable {
                 "\(await Self.fileAndLinePrefix(of: "socket: \(name)", in: files))error: listeners.\(listener.name).socket: systemd has passed no socket \(name); run /usr/libexec/apus/hold-port \(name) PORT, or set 'address'"
             )
         }
-        errors += await Self.directoryErrors(
-            Self.staticFileDirectories(in: configuration).subtracting(
-                Self.staticFileDirectories(in: activeConfiguration)
-            ),
+        errors += await Self.fileErrors(
+            Self.routeFiles(in: configuration).subtracting(Self.routeFiles(in: activeConfiguration)),
             in: files
         )
         return errors
@@ -137,26 +135,44 @@ struct RolloutValidator: Sendable {
         return "cannot be bound: \(String(cString: strerror(errno))); \(remedy)"
     }
 
-    // MARK: Directories
+    // MARK: Files
 
-    private static func staticFileDirectories(in configuration: Configuration) -> Set<String> {
-        Set(configuration.listeners.flatMap(\.routes).flatMap(\.servedDirectories))
+    private static func routeFiles(in configuration: Configuration) -> Set<ReferencedFile> {
+        var files: Set<ReferencedFile> = []
+        for route in configuration.listeners.lazy.flatMap(\.routes) {
+            files.formUnion(route.servedDirectories.map { ReferencedFile.directory($0) })
+            files.formUnion(route.responseSettings.errorPages.compactMap(\.filePath).map(ReferencedFile.errorPage))
+            if case .basicAuth(let auth)? = route.authentication, let path = auth.usersFile {
+                files.insert(.users(path))
+            }
+            if case .token(let auth)? = route.authentication, case .file(let path) = auth.jwksLocation {
+                files.insert(.jwks(path))
+            }
+            if case .oidc(let auth)? = route.authentication, case .file(let path)? = auth.jwt?.jwksLocation {
+                files.insert(.jwks(path))
+            }
+        }
+        return files
     }
 
-    /// Returns an error for each static file directory that is inaccessible.
+    /// Returns an error for each of the routes' new files and directories that is unusable.
     ///
-    /// A starting node only warns about these, since a disk may be mounted later.
-    private static func directoryErrors(_ directories: Set<String>, in files: RolloutConfigurationFiles) async
+    /// A starting node only warns about these, since a disk may be mounted later and the other routes work.
+    private static func fileErrors(_ referenced: Set<ReferencedFile>, in files: RolloutConfigurationFiles) async
         -> [String]
     {
+        let problems: [(path: String, message: String)]? = try? await Self.queue.run {
+            referenced.flatMap { file -> [(path: String, message: String)] in
+                let isDirectory: Bool = if case .directory = file { true } else { false }
+                return Node.validateFile(file, isStrict: true).filter { isDirectory || !$0.isWarning }.map {
+                    (file.path ?? "", $0.message)
+                }
+            }
+        }
         var errors: [String] = []
-        for directory in directories.sorted() {
-            let problems = try? await Self.queue.run {
-                Node.validateFile(.directory(directory), isStrict: true)
-            }
-            for problem in problems ?? [] {
-                errors.append("\(await Self.fileAndLinePrefix(of: directory, in: files))error: \(problem.message)")
-            }
+        for (path, message) in (problems ?? []).sorted(by: <).prefix(20) {
+            let name: String = files.localPathsByRelativePath.first { $0.value == path }?.key ?? path
+            errors.append("\(await Self.fileAndLinePrefix(of: name, in: files))error: \(message)")
         }
         return errors
     }

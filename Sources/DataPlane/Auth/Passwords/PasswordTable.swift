@@ -59,15 +59,6 @@ package struct PasswordTable: Sendable, Equatable {
         decoyHash = decoyHash ?? hash
     }
 
-    /// Merges two tables.
-    ///
-    /// For duplicate users, this table wins.
-    package func merged(with others: PasswordTable) -> PasswordTable {
-        var all = self
-        for (name, hash) in others.hashesByUser { all.add(user: name, hash: hash) }
-        return all
-    }
-
     package var userCount: Int { hashesByUser.count }
 
     /// The user's hash, if the user exists.

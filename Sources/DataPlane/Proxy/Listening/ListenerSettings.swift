@@ -132,7 +132,7 @@ struct ListenerSettings: Sendable {
         let requirements = routes.settingsDerivedFromRoutes
         self.traceSettings = TraceSettings(listener)
         self.variableMaps = limits.maps
-        self.responsePolicy = try CompiledResponseSettings(listener.responseSettings, pageCache: routes.errorPages)
+        self.responsePolicy = CompiledResponseSettings(listener.responseSettings, pageCache: routes.errorPages)
         self.filterChains = filterOrder.chains(for: routes, responsePolicy: self.responsePolicy)
         let usesIdentity = !requirements.strippedIdentityHeaders.isEmpty || !requirements.identityHeaders.isEmpty
         self.strippedIdentityHeaders = usesIdentity ? HeaderNameSet(requirements.strippedIdentityHeaders) : nil

@@ -25,11 +25,8 @@ package final class CompiledResponseSettings: Sendable {
     ///   - responses: The configured response settings.
     ///   - route: The route; nil for the listener itself.
     ///   - pageCache: Loads error page files.
-    /// - Throws: ``ErrorPageLoadError`` if a file cannot be used.
-    package init?(_ responses: ResponseSettings, for route: Route? = nil, pageCache: ErrorPageCache)
-        throws(ErrorPageLoadError)
-    {
-        self.errorPages = try ErrorPages(responses.errorPages, pageCache: pageCache)
+    package init?(_ responses: ResponseSettings, for route: Route? = nil, pageCache: ErrorPageCache) {
+        self.errorPages = ErrorPages(responses.errorPages, pageCache: pageCache)
         self.interceptedStatuses = responses.interceptedStatuses ?? []
         self.forwardsMachineReadableErrors = !responses.interceptsAPIErrors
         let compression = responses.compression.flatMap { $0.isEnabled ? $0 : nil }

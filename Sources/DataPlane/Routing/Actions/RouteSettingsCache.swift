@@ -23,25 +23,25 @@ package struct RouteSettingsCache {
         (self.listenerResponseSettings, self.pageCache) = (responses, pageCache)
     }
 
-    mutating func compiledSettings(_ route: Route) throws(ErrorPageLoadError) -> CompiledSettings {
+    mutating func compiledSettings(_ route: Route) -> CompiledSettings {
         var route = route
         let path = route.match.path
         (route.match.hosts, route.match.path, route.limitCounterName) = ([], nil, nil)
         if case .pool = route.target { route.target = .pool(0) }
         if !route.replacesPath {
-            let prepared = try self.lookUpOrCompile(route)
+            let prepared = self.lookUpOrCompile(route)
             guard prepared.templates?.usesCaptures == true else { return prepared }
         }
         route.match.path = path
-        return try self.lookUpOrCompile(route)
+        return self.lookUpOrCompile(route)
     }
 
-    private mutating func lookUpOrCompile(_ route: Route) throws(ErrorPageLoadError) -> CompiledSettings {
+    private mutating func lookUpOrCompile(_ route: Route) -> CompiledSettings {
         let key = Key(path: route.match.path, options: route.options.storageIdentifier)
         if let compiledRoutesByKey = self.compiledRoutesByKey[key], compiledRoutesByKey.route == route {
             return compiledRoutesByKey.prepared
         }
-        let rules = try CompiledResponseSettings(
+        let rules = CompiledResponseSettings(
             route.responseSettings.inheriting(from: self.listenerResponseSettings),
             for: route,
             pageCache: self.pageCache

@@ -1,5 +1,5 @@
 package import ApusConfiguration
-import Base
+package import Base
 import HTTPWire
 import Synchronization
 
@@ -10,29 +10,32 @@ package final class ErrorPageCache: Sendable {
     /// The maximum size of an error page file in bytes, enough for embedded images.
     static let maxPageFileSize = 1 << 20
 
-    private let templatesByPath = Mutex<[String: ErrorPageTemplate]>([:])
-    private let inlineTemplates = Mutex<[ResponseSettings.ErrorPage.Inline: ErrorPageTemplate]>([:])
+    private let pagesByPath = Mutex<[String: ErrorPage]>([:])
+    private let inlinePages = Mutex<[ResponseSettings.ErrorPage.Inline: ErrorPage]>([:])
 
     package init() {}
 
-    func page(_ inline: ResponseSettings.ErrorPage.Inline) -> ErrorPageTemplate {
-        self.inlineTemplates.withLock { templates in
-            let page: ErrorPageTemplate = templates[inline] ?? Self.template(inline.body, type: inline.contentType)
-            templates[inline] = page
+    /// The pages that come from files.
+    package var files: [any ReloadableFromFiles] { self.pagesByPath.withLock { Array($0.values) } }
+
+    func page(_ inline: ResponseSettings.ErrorPage.Inline) -> ErrorPage {
+        self.inlinePages.withLock { pages in
+            let page: ErrorPage =
+                pages[inline] ?? ErrorPage(path: nil) { Self.template(inline.body, type: inline.contentType) }
+            pages[inline] = page
             return page
         }
     }
 
-    func page(at path: String, as format: ResponseSettings.ErrorPage.Format) throws(ErrorPageLoadError)
-        -> ErrorPageTemplate
-    {
-        if let page = self.templatesByPath.withLock({ $0[path] }) { return page }
-        let page = try Self.read(path, as: format)
-        self.templatesByPath.withLock { $0[path] = page }
+    func page(at path: String, as format: ResponseSettings.ErrorPage.Format) -> ErrorPage {
+        if let page = self.pagesByPath.withLock({ $0[path] }) { return page }
+        let page: ErrorPage = ErrorPage(path: path) { try Self.read(path, as: format) }
+        self.pagesByPath.withLock { $0[path] = page }
         return page
     }
 
-    private static func read(_ path: String, as format: ResponseSettings.ErrorPage.Format) throws(ErrorPageLoadError)
+    fileprivate static func read(_ path: String, as format: ResponseSettings.ErrorPage.Format)
+        throws(ErrorPageLoadError)
         -> ErrorPageTemplate
     {
         let bytes: [UInt8]
@@ -91,8 +94,8 @@ package struct ErrorPageLoadError: Error, CustomStringConvertible {
     package static func problems(ofPage path: String) -> [ReferencedFileDiagnostic] {
         let fileExtension = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
         do throws(ErrorPageLoadError) {
-            _ = try ErrorPageCache().page(
-                at: path,
+            _ = try ErrorPageCache.read(
+                path,
                 as: ResponseSettings.ErrorPage.Format(rawValue: fileExtension) ?? .html
             )
             return []

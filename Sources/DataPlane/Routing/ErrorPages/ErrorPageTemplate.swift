@@ -22,6 +22,8 @@ package final class ErrorPageTemplate: Sendable {
     package let format: LocalResponseFormat
     package let contentType: String
     private let parts: [Part]
+    /// The request variables that the template uses.
+    let variables: [Template.Variable]
 
     /// Parses a template.
     ///
@@ -30,11 +32,7 @@ package final class ErrorPageTemplate: Sendable {
         self.format = format
         self.contentType = contentType ?? "\(format.contentType)"
         self.parts = Self.parseParts(of: text)
-    }
-
-    /// The request variables that the template uses.
-    package var variables: [Template.Variable] {
-        self.parts.compactMap { if case .value(let value, _) = $0 { value } else { nil } }
+        self.variables = self.parts.compactMap { if case .value(let value, _) = $0 { value } else { nil } }
     }
 
     private static func parseParts(of templateText: String) -> [Part] {

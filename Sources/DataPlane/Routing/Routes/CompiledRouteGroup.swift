@@ -25,7 +25,7 @@ package final class CompiledRouteGroup: Sendable {
 
     /// Compiles the routes of the group at index `group`.
     ///
-    /// - Throws: ``ErrorPageLoadError``, or ``RegularExpression/Failure`` for an unvalidated configuration.
+    /// - Throws: ``RegularExpression/Failure`` for an unvalidated configuration.
     package init(
         _ routes: [Route],
         group: Int,
@@ -49,14 +49,14 @@ package final class CompiledRouteGroup: Sendable {
                     attributes: &attributes
                 )
             }
-            let shares = try route.splitTargetRoutes.map(\.strippingPathOverrideHeaders).map {
-                RouteActions($0, at: location, prepared: try settingsCache.compiledSettings($0))
+            let shares = route.splitTargetRoutes.map(\.strippingPathOverrideHeaders).map {
+                RouteActions($0, at: location, prepared: settingsCache.compiledSettings($0))
             }
             actions.append(
                 RouteActions(
                     route,
                     at: location,
-                    prepared: try settingsCache.compiledSettings(route),
+                    prepared: settingsCache.compiledSettings(route),
                     splitTargetActions: shares
                 )
             )

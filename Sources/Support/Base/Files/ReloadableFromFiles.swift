@@ -18,8 +18,8 @@ package final class FileChangeTracker: Sendable {
         var pollers: [FilePoller]
         /// Whether the last reload of changed files failed and the error has not been reported yet.
         var hasUnreportedError = false
-        /// Whether the files on disk have changed since they were last loaded successfully.
-        var isStale = false
+        /// Why the files on disk could not be loaded, if the last attempt failed.
+        var error: String?
 
         /// Polls all watched files and returns whether any has changed.
         mutating func poll() -> Bool {
@@ -31,6 +31,9 @@ package final class FileChangeTracker: Sendable {
     /// The queue of the file systems that hold the files.
     fileprivate let queue: BlockingQueue
     fileprivate let isBusy: Atomic<Bool> = Atomic(false)
+
+    /// Why the files cannot be loaded, once that has been reported.
+    package var error: String? { self.state.withLock { $0.hasUnreportedError ? nil : $0.error } }
 
     /// Records the current metadata of the files, which the caller reads next.
     package init(_ files: [String]) {
@@ -59,6 +62,15 @@ package enum FileReloadResult: Equatable {
 }
 
 extension ReloadableFromFiles {
+    /// Loads the files for the first time; after an error, every check tries again.
+    package func loadIfPossible() {
+        do {
+            try self.load()
+        } catch {
+            self.changeTracker.state.withLock { $0.error = "\(error)" }
+        }
+    }
+
     /// Reloads changed files on another thread and passes on the result there, unless the previous check is still running.
     package func reloadInBackground(then handle: @escaping @Sendable (FileReloadResult) -> Void) {
         let tracker: FileChangeTracker = self.changeTracker
@@ -76,20 +88,20 @@ extension ReloadableFromFiles {
     /// next check. Every check retries after an error, since its cause may go away without the files changing.
     package func reloadIfChanged() -> FileReloadResult {
         let (isChanged, isStale) = self.changeTracker.state.withLock { changeTracker in
-            (changeTracker.poll(), changeTracker.isStale)
+            (changeTracker.poll(), changeTracker.error != nil)
         }
         guard isChanged || isStale else { return .none }
         do {
             try self.load()
             self.changeTracker.state.withLock { changeTracker in
-                changeTracker.isStale = false
+                changeTracker.error = nil
                 changeTracker.hasUnreportedError = false
             }
             return .reloaded
         } catch {
             return self.changeTracker.state.withLock { changeTracker in
                 let shouldReport = !isChanged && changeTracker.hasUnreportedError
-                changeTracker.isStale = true
+                changeTracker.error = "\(error)"
                 changeTracker.hasUnreportedError = isChanged
                 return shouldReport ? .rejected("\(error)") : .none
             }

@@ -33,6 +33,8 @@ final class AuthResultCache: Sendable {
             maxEntriesPerClient: AuthResultCache.maxPendingPerClient
         )
         var files: [WeakAuthFile] = []
+        /// The files that routes share until the next reload, by content type and path.
+        var sharedFiles: [String: WeakAuthFile] = [:]
         var remoteKeyReferences: [WeakRemoteJWKS] = []
         /// The HTTP client that fetches JWT signing keys from JWKS URLs, or nil until it is first needed.
         var jwksHTTPClient: HTTPClient?
@@ -192,11 +194,21 @@ final class AuthResultCache: Sendable {
     func loadAuthFile<Content>(
         _ path: String,
         parse: @escaping @Sendable ([UInt8]) throws -> Content
-    ) throws -> WatchedCredentialFile<Content> {
-        let file = try WatchedCredentialFile(path, parse: parse)
-        self.state.withLockedValue { $0.files.append(WeakAuthFile(file: file)) }
+    ) -> WatchedCredentialFile<Content> {
+        let key: String = "\(Content.self) \(path)"
+        if let known = self.state.withLockedValue({ $0.sharedFiles[key]?.file }) as? WatchedCredentialFile<Content> {
+            return known
+        }
+        let file = WatchedCredentialFile(path, parse: parse)
+        self.state.withLockedValue { state in
+            state.files.append(WeakAuthFile(file: file))
+            state.sharedFiles[key] = WeakAuthFile(file: file)
+        }
         return file
     }
+
+    /// Makes the routes that are compiled from now on read their files again.
+    func forgetSharedFiles() { self.state.withLockedValue { $0.sharedFiles = [:] } }
 
     /// Returns the key set for a JWKS URL, shared between routes and across reloads.
     func remoteKeySet(at url: String) throws -> RemoteJWKS {

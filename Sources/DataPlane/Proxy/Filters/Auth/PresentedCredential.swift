@@ -67,7 +67,7 @@ struct BasicAuthenticator: Authenticator {
     private let realm: String
     private let authorizationHeader = RequestHeaderLookup("authorization")
 
-    /// Loads the password table through `authCache`, and throws if the password file is invalid.
+    /// Loads the password table through `authCache`, and throws if an inline hash is invalid.
     init(_ settings: Route.BasicAuth, authCache: AuthResultCache) throws {
         var own = PasswordTable()
         for (name, text) in settings.passwordHashesByUser {
@@ -77,11 +77,8 @@ struct BasicAuthenticator: Authenticator {
             own.add(user: name, hash: hash)
         }
         if let path = settings.usersFile {
-            let written = own
-            let file = try authCache.loadAuthFile(path) { bytes in
-                try CredentialFileValidator.parsePasswordFile(bytes, path).merged(with: written)
-            }
-            self.currentPasswordTable = { file.currentSnapshot.content }
+            let file = authCache.loadAuthFile(path) { try CredentialFileValidator.parsePasswordFile($0, path) }
+            self.currentPasswordTable = { file.currentSnapshot?.content ?? PasswordTable() }
         } else {
             let written = own
             self.currentPasswordTable = { written }
@@ -146,12 +143,12 @@ final class JWTAuthenticator: Authenticator {
     private let validationRulesDigest: CredentialKey
     private let authorizationHeader = RequestHeaderLookup("authorization")
 
-    /// Loads the JWT signing keys through `authCache`, and throws if the key file is invalid.
+    /// Loads the JWT signing keys through `authCache`, and throws if their URL is invalid.
     init(_ settings: Route.JWTAuth, authCache: AuthResultCache, beside oidc: Route.OIDC? = nil) throws {
         (self.authCache, self.oidc, self.inheritedPolicy) = (authCache, oidc, settings.inheritedPolicy)
         switch settings.jwksLocation {
         case .file(let path):
-            let file = try authCache.loadAuthFile(path) { try CredentialFileValidator.parseJWKSFile($0, path) }
+            let file = authCache.loadAuthFile(path) { try CredentialFileValidator.parseJWKSFile($0, path) }
             self.signingKeys = { file.currentSnapshot }
             self.onUnknownSigningKey = {}
         case .url(let url):
@@ -193,7 +190,7 @@ final class JWTAuthenticator: Authenticator {
         guard let text = sent ?? token else { return nil }
         guard let keys = self.signingKeys() else {
             return PresentedCredential(cacheKey: CredentialKey(), client: AuthenticatedClient()) {
-                (.unavailable("JWT signing keys (JWKS) not fetched yet"), 0)
+                (.unavailable("JWT signing keys (JWKS) not loaded yet"), 0)
             }
         }
         // The cache key includes the key set's generation, so a cached result never applies to other JWT signing keys.

@@ -11,20 +11,21 @@ struct ErrorPageContext {
     /// Saves the request data that error pages will need.
     static func save(_ exchange: Exchange, _ rawHead: UnsafeRawBufferPointer, for destination: RequestDestination) {
         let rules = exchange.responsePolicy
+        let variables: [Template.Variable] = rules?.errorPages?.variables ?? []
         // Skip saving request data where error pages will not need it: a forwarded request's `Accept` header can be
         // read from the head sent to the backend, and a streamed local response gets no error page.
         let isNeeded =
             switch destination {
-            case .pool: rules?.errorPages?.variables.isEmpty == false
+            case .pool: !variables.isEmpty
             case .response(let response, nil): response.needsErrorBody || rules?.errorPages != nil
             case .response: false
             case .rejection, .unrouted, .suspended: true
             }
         guard isNeeded else { return }
         var values: [SavedTemplateVariable] = []
-        if let pages = rules?.errorPages, !pages.variables.isEmpty {
+        if !variables.isEmpty {
             var requestID = exchange.extras?.renderedTemplates?.requestID ?? ""
-            if requestID.isEmpty, pages.variables.contains(.requestID) {
+            if requestID.isEmpty, variables.contains(.requestID) {
                 requestID = RequestID.make(for: exchange.requestView(rawHead), on: exchange.worker)
                 // Store the request ID so that the error page and the access log agree.
                 let extras = exchange.ensureExtras()
@@ -32,7 +33,7 @@ struct ErrorPageContext {
                 extras.renderedTemplates?.requestID = requestID
             }
             let source = TemplateVariableResolver(request: exchange.requestView(rawHead), requestID: requestID)
-            for value in pages.variables {
+            for value in variables {
                 source.withValue(of: value) {
                     values.append(SavedTemplateVariable(value: value, bytes: $0.map { Array($0) }, kind: $1))
                 }
