@@ -88,7 +88,9 @@ import Testing
     @Test func aHostInTwoFilesDrawsAWarning() throws {
         var warnings: [String] = []
         let first = "listeners: {web: {routes: [{match: {host: a.test, path: /a}, pool: p}]}}"
-        _ = try host("pool: p", ["a": first, "b": Self.site("a.test")]).load("/etc/apus.yaml") { warnings.append($0.message) }
+        _ = try host("pool: p", ["a": first, "b": Self.site("a.test")]).load("/etc/apus.yaml") {
+            warnings.append($0.message)
+        }
         #expect(warnings == ["a.test also has a route at /etc/conf.d/a.yaml:1; keep a host's routes in one file"])
     }
 }
