@@ -58,6 +58,7 @@ test_with_sanitizer() {
 }
 
 compare_imports() (
+    require_packages php-fpm || exit
     XDG_STATE_HOME=$(mktemp -d)
     export XDG_STATE_HOME
     trap 'rm -rf "$XDG_STATE_HOME"' EXIT
@@ -65,6 +66,7 @@ compare_imports() (
         python3 -B Integration/import-differential/access.py "$APUS" --count 1000 &&
         python3 -B Integration/import-differential/protections.py "$APUS" --count 400 &&
         python3 -B Integration/import-differential/pools.py "$APUS" --count 300 &&
+        python3 -B Integration/import-differential/php.py "$APUS" --count 500 &&
         python3 -B Integration/import-differential/caches.py "$APUS"
 )
 
