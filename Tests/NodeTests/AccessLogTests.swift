@@ -41,6 +41,7 @@ struct AccessLogTests {
         listener: String = "",
         routes: String = "pool: main",
         threads: Int = 1,
+        format: String = "json",
         _ body: (RunningNode) async throws -> Void
     ) async throws -> [Line] {
         let directory = try PrivateDirectory()
@@ -54,7 +55,7 @@ struct AccessLogTests {
                 \(listener.isEmpty ? "protocol: http" : listener)
             pools:
               main: {backends: [{address: "\(backend.address)", name: first}]}
-            log: {access: "\(directory.path)/access.log"}
+            log: {access: {to: "\(directory.path)/access.log", format: '\(format)'}}
             """
         return try await serve(yaml: "\n" + yaml, stopping: [backend]) { node in
             try await body(node)
@@ -135,6 +136,23 @@ struct AccessLogTests {
             }
         }
         #expect(lines.map(\.status) == [status, status] && lines.first?.bytes_out == lines.last?.bytes_out)
+    }
+
+    @Test("the size of the body leaves out all heads", arguments: ["--http1.1", "--http2-prior-knowledge"])
+    func bodySize(version: String) async throws {
+        let lines = try await lines(
+            .responding("HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n" + RawResponse.ok("hello")),
+            routes: "routes: [{match: {path: /fixed}, respond: {status: 200, body: abc}}, {pool: main}]",
+            format: #"{"time":"","listener":"","client":"","status":${status},"retries":0,"bytes_in":0,"#
+                + #""bytes_out":${body_bytes_out},"total_ms":0}"#
+        ) { node in
+            for (option, path) in [("--get", ""), ("--get", "fixed"), ("--head", "fixed")] {
+                let url = "http://127.0.0.1:\(node.port)/\(path)"
+                _ = try ExternalProgram(command: ["curl", "--silent", "--max-time", "20", version, option, url])
+                    .waitForExit()
+            }
+        }
+        #expect(lines.map(\.status) == [200, 200, 200] && lines.map(\.bytes_out) == [5, 3, 0])
     }
 
     @Test("a tunnel's line counts all transferred bytes")

@@ -1,9 +1,10 @@
 extension Template {
-    /// A response header that the access log shows.
-    package struct ResponseHeader: Sendable, Hashable {
+    /// A header that the access log shows as it was received or sent.
+    package struct LoggedHeader: Sendable, Hashable {
         package enum Source: String, Sendable {
-            case sent = "response_header"
-            case received = "backend_header"
+            case client = "client_header"
+            case backend = "backend_header"
+            case response = "response_header"
         }
 
         package let source: Source
@@ -21,7 +22,7 @@ extension Template {
 
     /// Template variables available only in the access log.
     ///
-    /// Each is also a JSON log field, except `request`, `time_clf` and the durations in seconds.
+    /// Each is also a JSON log field, except `request`, `time_clf`, `body_bytes_out` and the durations in seconds.
     package enum LogVariable: String, Sendable, CaseIterable {
         /// The arrival time of the request, in RFC 3339 format.
         case time
@@ -70,6 +71,8 @@ extension Template {
         case bytesIn = "bytes_in"
         /// Bytes of the response, including its head.
         case bytesOut = "bytes_out"
+        /// Bytes of the response after its head.
+        case bodyBytesOut = "body_bytes_out"
         case datagramsIn = "datagrams_in"
         case datagramsOut = "datagrams_out"
         /// Milliseconds from the start of the request until it was sent to the backend.

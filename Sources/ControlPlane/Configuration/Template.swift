@@ -52,11 +52,13 @@ package struct Template: Sendable, Equatable {
         case value(Variable, fallback: String)
         /// An access log variable and its fallback text, written as `${name|fallback}`.
         case logged(LogVariable, fallback: String)
-        /// A response header in the access log, and its fallback text.
-        case responseHeader(ResponseHeader, fallback: String)
+        /// A header in the access log, and its fallback text.
+        case loggedHeader(LoggedHeader, fallback: String)
     }
 
     package private(set) var parts: [Part] = []
+    /// The indices of the parts written as `${name|}`, which an access log leaves empty instead of writing `-`.
+    package private(set) var partsWithEmptyFallback: [Int] = []
     /// Unknown variable names, which are kept as literal text.
     package private(set) var unknownVariableNames: [String] = []
     package var hasVariables: Bool { parts.contains { if case .value = $0 { true } else { false } } }
@@ -75,13 +77,14 @@ package struct Template: Sendable, Equatable {
             literal += rest[..<start.lowerBound]
             let fallback = String(inside.dropFirst(name.count + 1))
             let logged = isAccessLogFormat ? LogVariable(rawValue: String(name)) : nil
-            let header: ResponseHeader? = isAccessLogFormat ? ResponseHeader(variable: name) : nil
+            let header: LoggedHeader? = isAccessLogFormat ? LoggedHeader(variable: name) : nil
             if let part = logged.map({ Part.logged($0, fallback: fallback) })
-                ?? header.map({ Part.responseHeader($0, fallback: fallback) })
+                ?? header.map({ Part.loggedHeader($0, fallback: fallback) })
                 ?? Self.parseVariable(String(name)).map({ Part.value($0, fallback: fallback) })
             {
                 if !literal.isEmpty { parts.append(.text(literal)) }
                 literal = ""
+                if isAccessLogFormat, inside == name + "|" { partsWithEmptyFallback.append(parts.count) }
                 parts.append(part)
             } else {
                 if !unknownVariableNames.contains(String(name)) { unknownVariableNames.append(String(name)) }

@@ -1,3 +1,4 @@
+import Base
 import HTTPWire
 import NIOCore
 import TestSupport
@@ -27,8 +28,8 @@ import Testing
         var kept = ByteBuffer()
         template.captureConnectionFields(
             into: &kept,
-            time: "2026-12-22T13:00:00.001Z",
-            commonLogTime: "22/Dec/2026:13:00:00 +0000",
+            clock: Self.clock,
+            millisecond: 7,
             client: "192.0.2.1",
             listener: "web",
             tls: nil
@@ -46,26 +47,27 @@ import Testing
             try #require(isParsed == true)
         }
         var output: [UInt8] = []
-        template.writeLine(capturedValues: kept, outcome, into: &output)
+        template.captureResultFields(into: &kept, from: outcome)
+        template.writeLine(capturedValues: kept, into: &output)
         return String(decoding: output, as: UTF8.self)
     }
 
-    private static let combined =
-        #"${client_ip} - ${user} [${time_clf}] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#
+    private static let clock = WallClock.now
+    private static let combined = Configuration.Log.AccessFormat.combinedText
     private static let head = "GET /a?b=c HTTP/1.1\r\nHost: a.example\r\nUser-Agent: curl/8 \"x\"\r\nX-A: \\\r\n\r\n"
 
     @Test func renders_the_combined_format() throws {
-        let outcome = AccessLogResultFields(status: 200, byteCounts: (0, 123))
+        let outcome = AccessLogResultFields(status: 200, byteCounts: (0, 223), headBytes: 100)
         #expect(
             try self.line(Self.combined, Self.head, outcome) == """
-                192.0.2.1 - - [22/Dec/2026:13:00:00 +0000] "GET /a?b=c HTTP/1.1" 200 123 "-" "curl/8 \\x22x\\x22"
+                192.0.2.1 - - [\(Self.clock.commonLogTimestamp)] "GET /a?b=c HTTP/1.1" 200 123 "-" "curl/8 \\x22x\\x22"
 
                 """
         )
         let refused = AccessLogResultFields(status: 400, failureReason: .malformedRequest)
         #expect(
             try self.line(Self.combined, nil, refused)
-                == "192.0.2.1 - - [22/Dec/2026:13:00:00 +0000] \"-\" 400 0 \"-\" \"-\"\n"
+                == "192.0.2.1 - - [\(Self.clock.commonLogTimestamp)] \"-\" 400 0 \"-\" \"-\"\n"
         )
     }
 
@@ -108,6 +110,37 @@ import Testing
         #expect(line == #"{"agent":"curl/8 \"x\"","a":"\\"}"# + "\n")
     }
 
+    @Test func renders_the_time_with_milliseconds() throws {
+        #expect(try self.line("${time}", nil) == "\(Self.clock.rfc3339Timestamp).007Z\n")
+    }
+
+    @Test func client_headers_are_logged_as_they_were_sent() throws {
+        let head =
+            "GET / HTTP/1.1\r\nHost: a:81\r\nX-Forwarded-For: 1.1.1.1\r\nx-forwarded-for: b\r\nReferer: /?token=x\r\n\r\n"
+        let text = "${client_header:Host} ${client_header:x-forwarded-for} ${client_header:referer} ${client_header:x}"
+        #expect(try self.line(text, head) == "a:81 1.1.1.1, b /?token=REDACTED -\n")
+    }
+
+    @Test(arguments: [
+        (#"{"a":"${query:a}"}"#, "B%C3%BCcher%F0%9F%91%A9", #"{"a":"Bücher👩"}"#),
+        (
+            #"{"a":"${query:a}"}"#, "%C3%28%C2%9B%E2%80%AE%ED%A0%80%C3",
+            #"{"a":"\u00c3(\u009b\u202e\u00ed\u00a0\u0080\u00c3"}"#
+        ),
+        (#"${query:a} @cee: { "a\"}":"${query:a}"} ${query:a}"#, "%22", #"\x22 @cee: { "a\"}":"\""} \x22"#),
+        (#"{"a":{"b":1},"c":"x:${query:a}"}"#, "%22", #"{"a":{"b":1},"c":"x:\""}"#),
+        (#"{"a": ${query:a},"b":[${query:a},${status}]}"#, "-1.5", #"{"a": -1.5,"b":[-1.5,null]}"#),
+        (#"{"a":${query:a}}"#, "1,%22b%22:2", #"{"a":"1,\"b\":2"}"#),
+        (#"{"a":${query:a}}"#, "007", #"{"a":"007"}"#),
+        (#"{"a":${query:a}}"#, "1.", #"{"a":"1."}"#),
+        (#"{"a":${query:a}}"#, "true", #"{"a":true}"#),
+        (#"{"a":${query:a|0},"b":${query:a|none},"c":${query:a|""}}"#, "", #"{"a":0,"b":"none","c":""}"#),
+        (#"{"a":"${query:a|}","b":"${query:a}","c":${query:a|}}"#, "", #"{"a":"","b":"-","c":null}"#),
+    ])
+    func json_objects_stay_valid(format: String, value: String, expected: String) throws {
+        #expect(try self.line(format, "GET /?a=\(value) HTTP/1.1\r\nHost: a\r\n\r\n") == expected + "\n")
+    }
+
     @Test func escapes_spaces_in_the_user_name() throws {
         let user = AccessLogResultFields(user: "ann \"b\" \n[x] ")
         #expect(try self.line("- ${user} [", Self.head, user) == #"- ann\x20\x22b\x22\x20\x0a[x]\x20 ["# + "\n")
@@ -131,15 +164,15 @@ import Testing
         var kept = ByteBuffer()
         template.captureConnectionFields(
             into: &kept,
-            time: "",
-            commonLogTime: "",
+            clock: Self.clock,
+            millisecond: 7,
             client: "192.0.2.1",
             listener: "web",
             tls: nil
         )
         func line() -> String {
             var output: [UInt8] = []
-            template.writeLine(capturedValues: kept, AccessLogResultFields(), into: &output)
+            template.writeLine(capturedValues: kept, into: &output)
             return String(decoding: output, as: UTF8.self)
         }
         let head = Self.head.replacing("\r\n\r\n", with: "\r\nX-B: b\r\nReferer: /?token=x\r\n\r\n")
@@ -160,7 +193,7 @@ import Testing
         // A decoded parameter may contain any byte.
         let head = "GET /?a=%0A%1B%5B2J%E2%80%A8%FF HTTP/1.1\r\nHost: a\r\n\r\n"
         #expect(try self.line("${query:a}", head) == #"\x0a\x1b[2J\xe2\x80\xa8\xff"# + "\n")
-        #expect(try self.line("{${query:a}", head) == #"{\u000a\u001b[2J\u00e2\u0080\u00a8\u00ff"# + "\n")
+        #expect(try self.line("{${query:a}", head) == #"{\u000a\u001b[2J\u2028\u00ff"# + "\n")
     }
 
     @Test func client_input_cannot_set_a_journal_priority() throws {
@@ -192,7 +225,7 @@ import Testing
             let json = try self.line("{\(members)}", head)
             let read = try #require(FlatJSONParser.members(of: json.utf8.dropLast()), "\(json)")
             try #require(read.count == shown.count)
-            if let index = shown.firstIndex(of: "header:x-a"), !field.contains("é"), !field.trimmingBlanks.isEmpty {
+            if let index = shown.firstIndex(of: "header:x-a"), !field.trimmingBlanks.isEmpty {
                 try #require(read["\(index)"] == .string(field.trimmingBlanks), "\(json)")
             }
         }

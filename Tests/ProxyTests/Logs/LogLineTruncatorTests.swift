@@ -1,3 +1,4 @@
+import Base
 import HTTPWire
 import Logs
 import NIOCore
@@ -58,8 +59,8 @@ import Testing
         var kept = ByteBuffer()
         template.captureConnectionFields(
             into: &kept,
-            time: "t",
-            commonLogTime: "c",
+            clock: .now,
+            millisecond: 0,
             client: "192.0.2.1",
             listener: "web",
             tls: nil
@@ -73,18 +74,14 @@ import Testing
             )
         }
         var output = Array("before\n".utf8)
-        template.writeLine(
-            capturedValues: kept,
-            AccessLogResultFields(status: 200, byteCounts: (0, 123)),
-            maxLineLength: maxLine,
-            into: &output
-        )
+        template.captureResultFields(into: &kept, from: AccessLogResultFields(status: 200, byteCounts: (0, 123)))
+        template.writeLine(capturedValues: kept, maxLineLength: maxLine, into: &output)
         #expect(output.starts(with: "before\n".utf8))
         return Array(output.dropFirst("before\n".utf8.count))
     }
 
     private static let combined =
-        #"${client_ip} - - [${time_clf}] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#
+        #"${client_ip} - - [c] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#
 
     @Test func keeps_the_columns_of_the_combined_format() {
         let agent = "a \"b\" " + String(repeating: "é", count: 1_000)
@@ -95,6 +92,13 @@ import Testing
         let form =
             #/192\.0\.2\.1 - - \[c\] "GET /a+… HTTP/1\.1" 200 123 "/b" "a \\x22b\\x22 (\\xc3\\xa9)+…"\n/#
         #expect(line.wholeMatch(of: form) != nil, "\(line)")
+    }
+
+    @Test(arguments: 60...63) func a_json_template_is_cut_between_characters(maxLine: Int) {
+        let head = "GET / HTTP/1.1\r\nUser-Agent: \(String(repeating: "👩", count: 100))\r\nHost: a\r\n\r\n"
+        let line = self.line(#"{"a":${user_agent},"b":${status}}"#, head, maxLine: maxLine)
+        let text = String(validating: line, as: UTF8.self) ?? ""
+        #expect(line.count <= maxLine && text.wholeMatch(of: #/\{"a":"👩+\\u2026","b":200\}\n/#) != nil, "\(text)")
     }
 
     @Test func oversized_template_text_is_cut() {

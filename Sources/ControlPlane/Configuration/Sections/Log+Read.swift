@@ -97,12 +97,9 @@ extension Configuration.Log.AccessDestination {
 
 extension Configuration.Log.AccessFormat {
     /// The Combined Log Format of Apache and nginx.
-    static let combined = Self.template(
-        Template(
-            #"${client_ip} - ${user} [${time_clf}] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#,
-            isAccessLogFormat: true
-        )
-    )
+    package static let combinedText: String =
+        #"${client_ip} - ${user} [${time_clf}] "${request}" ${status} ${body_bytes_out} "${referer}" "${user_agent}""#
+    static let combined = Self.template(Template(combinedText, isAccessLogFormat: true))
     /// The maximum number of variables per template, since each may expand to a long request value.
     private static let maxVariables = 64
 
@@ -147,7 +144,9 @@ extension Configuration.Log.AccessFormat {
             let near = NameSuggestion.closest(to: name, among: names).map {
                 "did you mean \(DiagnosticFormatter.quoted($0))?"
             }
-            let prefixes: [String] = ["header", "cookie", "query", "map", "response_header", "backend_header"]
+            let prefixes: [String] = [
+                "header", "cookie", "query", "map", "client_header", "response_header", "backend_header",
+            ]
             let all = (names + prefixes.map { "\($0):NAME" }).joined(separator: ", ")
             field.reportError(
                 "\(DiagnosticFormatter.quoted("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")"
@@ -157,7 +156,7 @@ extension Configuration.Log.AccessFormat {
         for case .value(.group(let group), _) in template.parts {
             field.reportError("${\(group)} is a regex capture group, which a log format cannot use; remove it")
         }
-        for case .responseHeader(let header, _) in template.parts where header.name == "set-cookie" {
+        for case .loggedHeader(let header, _) in template.parts where header.name == "set-cookie" {
             field.reportWarning(
                 "${\(header.source.rawValue):set-cookie} lets readers of the log take over sessions; remove it"
             )
@@ -173,7 +172,7 @@ private enum NginxLogVariables {
     private static let apusNamesByNginxName = [
         "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
         "server_protocol": "protocol", "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
-        "body_bytes_sent": "bytes_out", "bytes_sent": "bytes_out", "request_length": "bytes_in",
+        "body_bytes_sent": "body_bytes_out", "bytes_sent": "bytes_out", "request_length": "bytes_in",
         "upstream_addr": "backend", "ssl_protocol": "tls_version", "http_user_agent": "user_agent",
         "http_referer": "referer", "remote_user": "user",
     ]

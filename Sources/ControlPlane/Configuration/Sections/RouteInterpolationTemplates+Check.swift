@@ -80,7 +80,7 @@ extension ConfigurationValue {
         let hasOthers = template.parts.contains { part in
             switch part {
             case .text, .value(.group, _): false
-            case .value, .logged, .responseHeader: true
+            case .value, .logged, .loggedHeader: true
             }
         }
         if hasOthers || !template.unknownVariableNames.isEmpty

@@ -51,7 +51,7 @@ extension VariableMapDefinition {
             switch part {
             case .text: true
             case .value(.header(let name), _): names.contains(Listener.normalizedHeaderName(name))
-            case .value, .logged, .responseHeader: false
+            case .value, .logged, .loggedHeader: false
             }
         }
     }

@@ -63,7 +63,6 @@ final class ExchangeExtras {
     var failedAttemptsLogValue = ""
     /// The access log that was active when the request began, set only if a reload has since replaced it.
     var accessLog: PerLoopAccessLogBuffer?
-    var loggedHeaders: LoggedHeaders?
     /// Tracks the client's upload rate, if a minimum applies.
     var uploadRateTracker: MinimumTransferRateTracker?
     /// Tracks the client's download rate once it causes back-pressure, if a minimum applies.

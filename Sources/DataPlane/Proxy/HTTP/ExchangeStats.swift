@@ -26,11 +26,15 @@ struct ExchangeStats {
     var isSupplied: Bool = false
     /// ``BufferedBody/wasChunked`` of that response.
     var wasChunked: Bool = false
+    /// Whether the access log needs the heads of the response; set when a line begins.
+    var logsResponseHead: Bool = false
     var filterFields: FilterLogFields = FilterLogFields()
     /// The gRPC status, or nil for other requests.
     var grpcStatus: Int?
     /// Bytes of the response sent to the client, head included.
     var bytesOut: UInt64 = 0
+    /// The part of ``bytesOut`` before the body; set only with ``logsResponseHead``.
+    var headBytes: UInt64 = 0
     /// The number of backend attempts that failed before the last one.
     var retries = 0
     /// The 1-based position of the matched route in its listener; 0 if none matched or there is no access log.

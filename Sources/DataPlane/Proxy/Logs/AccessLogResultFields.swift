@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import NIOCore
 import Routing
 import Statistics
 import Tracing
@@ -33,48 +34,52 @@ struct AccessLogResultFields {
     var timeToFirstByte: UInt64?
     var timeToConnect: UInt64?
     var totalDuration: UInt64 = 0
-    var responseHeaders: LoggedHeaders?
+    /// The bytes of the response heads, which ``byteCounts`` include.
+    var headBytes: UInt64 = 0
 
-    /// Formats a value, or returns nil if it is absent.
-    func formattedValue(of variable: Template.LogVariable) -> String? {
+    /// Appends a value, or nothing if it is absent.
+    func write(_ variable: Template.LogVariable, to line: inout ByteBuffer) {
+        func text(_ text: String?) { if let text { line.writeString(text) } }
+        func name(_ name: StaticString?) { if let name { line.writeStaticString(name) } }
+        func number(_ number: UInt64?) { if let number { line.write(maxLength: 20) { $0.write(number) } } }
+        func count(_ count: Int?) { number(count.map { UInt64(clamping: $0) }) }
+        // A divisor of 1,000 lets the millisecond formatter produce seconds.
+        func duration(_ nanoseconds: UInt64?, divisor: UInt64 = 1) {
+            guard let nanoseconds else { return }
+            line.write(maxLength: 18) { $0.writeAsMilliseconds(nanoseconds: nanoseconds / divisor) }
+        }
         switch variable {
-        case .user: self.user.isEmpty ? nil : self.user
-        case .status: self.status == 0 ? nil : "\(self.status)"
-        case .grpcStatus: self.grpcStatus.map { "\($0)" }
-        case .route: self.routeNumber == 0 ? nil : "\(self.routeNumber)"
-        case .pool: self.pool?.settings.name
-        case .backend: self.backend?.name
-        case .cache: self.cacheResult?.rawValue
-        case .cacheDetail: self.cacheDetail
-        case .error: self.failureReason.map { "\($0.proxyStatusErrorType)" }
-        case .reason: self.failureReason.map { "\($0.name)" } ?? self.udpEndReason.map { "\($0.name)" }
-        case .cause: self.cause ?? self.errorDetail?.message ?? self.failureReason?.timeoutCause
-        case .failedAttempts: self.failedAttemptsLogValue.isEmpty ? nil : self.failedAttemptsLogValue
-        case .retries: "\(self.retries)"
-        case .traceID: self.trace?.traceIDHex
-        case .spanID: self.trace?.spanIDHex
-        case .bytesIn: "\(self.byteCounts.in)"
-        case .bytesOut: "\(self.byteCounts.out)"
-        case .datagramsIn: self.datagramCounts.map { "\($0.in)" }
-        case .datagramsOut: self.datagramCounts.map { "\($0.out)" }
-        case .sentTime: self.timeToRequestSent.map(Self.formatMilliseconds)
-        case .responseStartTime: self.timeToFirstByte.map(Self.formatMilliseconds)
-        case .connectedTime: self.timeToConnect.map(Self.formatMilliseconds)
-        case .totalTime: Self.formatMilliseconds(self.totalDuration)
-        // Dividing by 1,000 lets the millisecond formatter produce seconds.
-        case .sentSeconds: self.timeToRequestSent.map { Self.formatMilliseconds($0 / 1_000) }
-        case .responseStartSeconds: self.timeToFirstByte.map { Self.formatMilliseconds($0 / 1_000) }
-        case .totalSeconds: Self.formatMilliseconds(self.totalDuration / 1_000)
+        case .user: text(self.user)
+        case .status: count(self.status == 0 ? nil : self.status)
+        case .grpcStatus: count(self.grpcStatus)
+        case .route: count(self.routeNumber == 0 ? nil : self.routeNumber)
+        case .pool: text(self.pool?.settings.name)
+        case .backend: text(self.backend?.name)
+        case .cache: text(self.cacheResult?.rawValue)
+        case .cacheDetail: text(self.cacheDetail)
+        case .error: name(self.failureReason?.proxyStatusErrorType)
+        case .reason: name(self.failureReason?.name ?? self.udpEndReason?.name)
+        case .cause: text(self.cause ?? self.errorDetail?.message ?? self.failureReason?.timeoutCause)
+        case .failedAttempts: text(self.failedAttemptsLogValue)
+        case .retries: count(self.retries)
+        case .traceID: text(self.trace?.traceIDHex)
+        case .spanID: text(self.trace?.spanIDHex)
+        case .bytesIn: number(self.byteCounts.in)
+        case .bytesOut: number(self.byteCounts.out)
+        case .bodyBytesOut: number(self.byteCounts.out - min(self.headBytes, self.byteCounts.out))
+        case .datagramsIn: count(self.datagramCounts?.in)
+        case .datagramsOut: count(self.datagramCounts?.out)
+        case .sentTime: duration(self.timeToRequestSent)
+        case .responseStartTime: duration(self.timeToFirstByte)
+        case .connectedTime: duration(self.timeToConnect)
+        case .totalTime: duration(self.totalDuration)
+        case .sentSeconds: duration(self.timeToRequestSent, divisor: 1_000)
+        case .responseStartSeconds: duration(self.timeToFirstByte, divisor: 1_000)
+        case .totalSeconds: duration(self.totalDuration, divisor: 1_000)
         // These variables are captured when the request begins and are not part of the outcome.
         case .time, .listener, .client, .method, .target, .protocol, .userAgent, .referer, .tlsVersion, .serverName,
             .request, .commonLogTime:
-            nil
+            break
         }
-    }
-
-    private static func formatMilliseconds(_ nanoseconds: UInt64) -> String {
-        let microseconds = nanoseconds / 1_000
-        let fraction = "\(1_000 + microseconds % 1_000)".dropFirst()
-        return "\(microseconds / 1_000).\(fraction)"
     }
 }

@@ -10,7 +10,7 @@ struct LogLineTruncator {
     private let valueRanges: [Range<Int>]
     /// The ellipsis (U+2026) that marks a truncated log value.
     ///
-    /// Clients cannot forge it, since an ellipsis that they send is logged as three escaped bytes.
+    /// Clients cannot forge it, since an ellipsis that they send is logged with other bytes.
     private let ellipsis: [UInt8]
     /// The field added to a truncated JSON object; empty for template lines.
     private let truncationMarkerField: [UInt8]
@@ -88,10 +88,10 @@ struct LogLineTruncator {
         }
     }
 
-    /// Whether an escape encodes a UTF-8 continuation byte (`80` to `bf`).
+    /// Whether the text starts with a UTF-8 continuation byte (`80` to `bf`), or with the escape for one.
     private static func isUTF8Continuation(_ text: ArraySlice<UInt8>) -> Bool {
         let length = self.firstCharacterLength(in: text)
-        guard length > 2 else { return false }
+        guard length > 2 else { return text[text.startIndex] & 0xC0 == 0x80 }
         return "89ab".utf8.contains(text[text.startIndex + length - 2])
     }
 }

@@ -1,3 +1,4 @@
+import Base
 import NIOCore
 
 /// Appends short strings and numbers to preallocated memory, so that capacity is checked only once.
@@ -56,6 +57,15 @@ struct LogLineWriter {
         self.write(fraction < 10 ? ".00" : fraction < 100 ? ".0" : ".")
         self.write(fraction)
     }
+
+    /// Writes a clock's time in RFC 3339 format, in at most 32 bytes.
+    mutating func write(time clock: WallClock, millisecond: Int) {
+        var seconds: String = clock.rfc3339Timestamp
+        seconds.withUTF8 { self.write(bytes: UnsafeRawBufferPointer($0)) }
+        self.write(millisecond < 10 ? ".00" : millisecond < 100 ? ".0" : ".")
+        self.write(UInt64(millisecond))
+        self.write("Z")
+    }
 }
 
 extension ByteBuffer {
@@ -108,22 +118,6 @@ extension ByteBuffer {
     mutating func writeJSONEscaped(_ text: String) {
         var text = text
         text.withUTF8 { self.writeJSONEscaped(UnsafeRawBufferPointer($0)) }
-    }
-}
-
-/// Escape sequences for log output.
-enum LogEscaping {
-    /// Returns the escape sequence for a byte in a JSON string.
-    static func jsonEscapeSequence(for byte: UInt8) -> [UInt8] {
-        if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { return [UInt8(ascii: "\\"), byte] }
-        return Array("\\u00".utf8) + self.hexDigits(byte)
-    }
-
-    /// Returns the hex escape used in Apache and nginx logs.
-    static func hexEscapeSequence(for byte: UInt8) -> [UInt8] { Array("\\x".utf8) + self.hexDigits(byte) }
-
-    private static func hexDigits(_ byte: UInt8) -> [UInt8] {
-        [byte >> 4, byte & 0xF].map { $0 < 10 ? UInt8(ascii: "0") + $0 : UInt8(ascii: "a") + $0 - 10 }
     }
 }
 

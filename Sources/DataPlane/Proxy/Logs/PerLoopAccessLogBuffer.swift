@@ -24,8 +24,8 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     private let masksClient: Bool
     private let template: AccessLogTemplate?
     private let nodeName: String
-    /// The response headers that the format names.
-    let responseHeaders: [Template.ResponseHeader]
+    /// Whether the format depends on the heads of responses.
+    let needsResponseHead: Bool
     /// The batch of each output.
     private let batches: [AccessLogBatch]
     /// The bytes by which the batches have grown since they were last flushed together.
@@ -41,7 +41,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         self.batches = log.outputs.map { AccessLogBatch($0) }
         self.template = log.template
         self.nodeName = nodeName
-        self.responseHeaders = log.template?.responseHeaders ?? []
+        self.needsResponseHead = log.template?.variables.needsResponseHead ?? false
     }
 
     /// Returns the outputs that get a line, which need not be completed if there are none.
@@ -71,25 +71,21 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     func beginLine(_ line: inout ByteBuffer, client: String, listener: String, tls: (any ClientTLSInfo)? = nil) {
         let milliseconds = self.clock.refreshReturningMilliseconds()
         let client: String = self.masksClient ? Self.masked(client) : client
-        guard self.template == nil else {
-            self.beginTemplateLine(
-                &line,
-                millisecondOfSecond: milliseconds,
+        if let template = self.template {
+            return template.captureConnectionFields(
+                into: &line,
+                clock: self.clock,
+                millisecond: milliseconds,
                 client: client,
                 listener: listener,
+                nodeName: self.nodeName,
                 tls: tls
             )
-            return
         }
-        var time: String = self.clock.rfc3339Timestamp
-        time.withUTF8 { time in
-            line.write(maxLength: time.count + 40) { writer in
-                writer.write("{\"time\":\"")
-                writer.write(bytes: UnsafeRawBufferPointer(time))
-                writer.write(milliseconds < 10 ? ".00" : milliseconds < 100 ? ".0" : ".")
-                writer.write(UInt64(milliseconds))
-                writer.write("Z\"")
-            }
+        line.write(maxLength: 48) { writer in
+            writer.write("{\"time\":\"")
+            writer.write(time: self.clock, millisecond: milliseconds)
+            writer.write("\"")
         }
         line.writeJSONField("listener", listener)
         line.writeJSONField("client", client)
@@ -100,24 +96,6 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
                 writer.write("\"")
             }
         }
-    }
-
-    private func beginTemplateLine(
-        _ line: inout ByteBuffer,
-        millisecondOfSecond: Int,
-        client: String,
-        listener: String,
-        tls: (any ClientTLSInfo)?
-    ) {
-        self.template?.captureConnectionFields(
-            into: &line,
-            time: "\(self.clock.rfc3339Timestamp).\("\(1_000 + millisecondOfSecond)".dropFirst())Z",
-            commonLogTime: self.clock.commonLogTimestamp,
-            client: client,
-            listener: listener,
-            nodeName: self.nodeName,
-            tls: tls
-        )
     }
 
     /// Writes the values from the request head while it is available.
@@ -132,14 +110,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         let (head, bytes) = (request.parser.request, request.headBytes)
         let version = (version ?? (head.minorVersion == 0 ? .http10 : .http11)).name
         if let template = self.template {
-            let forwardedID = request.header("x-request-id").map { String(decoding: $0, as: UTF8.self) }
-            template.captureRequestFields(
-                into: &line,
-                from: request,
-                version: version,
-                requestID: requestID ?? forwardedID ?? ""
-            )
-            return
+            return template.captureRequestFields(into: &line, from: request, version: version, requestID: requestID)
         }
         line.writeJSONField("method", head.methodName.slice(of: bytes))
         line.writeJSONField("host", head.authority.slice(of: bytes))
@@ -165,6 +136,11 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         self.template?.updateIdentityFields(&line, request)
     }
 
+    /// Keeps the values of a backend's response head, or else of the one for the client.
+    func writeResponseFields(_ line: inout ByteBuffer, _ head: UnsafeRawBufferPointer, isBackend: Bool) {
+        self.template?.captureResponseFields(into: &line, from: head, isBackend: isBackend)
+    }
+
     private func writeField(_ key: StaticString, url: UnsafeRawBufferPointer, to line: inout ByteBuffer) {
         guard let redactor = self.log.redactor else { return line.writeJSONField(key, url) }
         line.write(maxLength: key.utf8CodeUnitCount + 5) { $0.beginJSONField(key) }
@@ -182,7 +158,6 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         errorDetail: InvalidResponseError? = nil,
         failedAttempts: String = "",
         trace: TraceContext? = nil,
-        responseHeaders: LoggedHeaders? = nil,
         pool: PerLoopPoolState?,
         backend: SharedBackendState?,
         requestBytes: UInt64,
@@ -208,9 +183,9 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
                 timeToRequestSent: record.elapsedNanoseconds(until: record.requestSentAt),
                 timeToFirstByte: record.elapsedNanoseconds(until: record.responseStartedAt),
                 totalDuration: total,
-                responseHeaders: responseHeaders
+                headBytes: record.headBytes
             )
-            self.appendTemplateLine(line, template, outcome, to: outputs)
+            self.appendTemplateLine(&line, template, outcome, to: outputs)
             return
         }
         if !user.isEmpty {
@@ -312,26 +287,27 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     ) -> Bool {
         guard let template = self.template else { return false }
         template.captureL4Fields(into: &line, protocolName: protocolName, serverName: serverName)
-        self.appendTemplateLine(line, template, outcome(), to: outputs)
+        self.appendTemplateLine(&line, template, outcome(), to: outputs)
         return true
     }
 
     private func appendTemplateLine(
-        _ capturedValues: ByteBuffer,
+        _ capturedValues: inout ByteBuffer,
         _ template: AccessLogTemplate,
         _ resultFields: AccessLogResultFields,
         to outputs: Outputs
     ) {
+        template.captureResultFields(into: &capturedValues, from: resultFields)
         // Format the line once for several outputs, and again only for one that needs it truncated.
         var shared: [UInt8] = []
         if outputs.count > 1 {
-            template.writeLine(capturedValues: capturedValues, resultFields, into: &shared)
+            template.writeLine(capturedValues: capturedValues, into: &shared)
         }
         self.forEachBatch(of: outputs) { batch in
             let limit: Int = batch.maxLineLength
             batch.appendLine { lines in
                 if !shared.isEmpty, shared.count <= limit { return lines.append(contentsOf: shared) }
-                template.writeLine(capturedValues: capturedValues, resultFields, maxLineLength: limit, into: &lines)
+                template.writeLine(capturedValues: capturedValues, maxLineLength: limit, into: &lines)
             }
         }
     }

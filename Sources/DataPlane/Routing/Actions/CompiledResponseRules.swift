@@ -45,7 +45,7 @@ package final class CompiledResponseRules: Sendable {
                     index < groups.count && !groups[index].isEmpty ? Array(value[groups[index]]) : Array(fallback.utf8)
                 // A header replacement supports only regex capture groups. Any other variable yields its default value,
                 // and configuration validation warns about it.
-                case .value(_, let fallback), .logged(_, let fallback), .responseHeader(_, let fallback):
+                case .value(_, let fallback), .logged(_, let fallback), .loggedHeader(_, let fallback):
                     Array(fallback.utf8)
                 }
             }

@@ -41,7 +41,7 @@ package final class ErrorPageTemplate: Sendable {
             switch part {
             case .text(let templateText): self.splitAtPlaceholders(in: templateText)
             case .value(let value, let fallback): [.value(value, fallback: Array(fallback.utf8))]
-            case .logged(_, let fallback), .responseHeader(_, let fallback): [.text(Array(fallback.utf8))]
+            case .logged(_, let fallback), .loggedHeader(_, let fallback): [.text(Array(fallback.utf8))]
             }
         }
     }

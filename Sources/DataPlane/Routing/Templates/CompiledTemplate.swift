@@ -24,7 +24,7 @@ package struct CompiledTemplate: Sendable {
         self.parts = template.parts.map { part in
             switch part {
             // Access log variables have no value outside the access log, so use their defaults.
-            case .logged(_, let fallback), .responseHeader(_, let fallback): .text(Array(fallback.utf8))
+            case .logged(_, let fallback), .loggedHeader(_, let fallback): .text(Array(fallback.utf8))
             case .text(let text): .text(Array(text.utf8))
             case .value(.header(let name), let fallback):
                 .header(RequestHeaderLookup(name), fallback: Array(fallback.utf8))

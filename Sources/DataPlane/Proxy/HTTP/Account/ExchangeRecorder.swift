@@ -17,9 +17,8 @@ enum ExchangeRecorder {
             listener: connection.listener.name,
             tls: connection.clientTLS
         )
-        if !log.responseHeaders.isEmpty {
-            exchange.ensureExtras().loggedHeaders = LoggedHeaders(log.responseHeaders, redactor: log.log.redactor)
-        }
+        // All bytes belong to heads until a final one is written.
+        (exchange.stats.logsResponseHead, exchange.stats.headBytes) = (log.needsResponseHead, .max)
         if log.isSelective { exchange.stats.loggedHostPattern = log.hostPattern() }
         return line
     }
@@ -46,6 +45,34 @@ enum ExchangeRecorder {
             var line = exchange.accessLogLine.take()
         else { return }
         log.updateIdentityFields(&line, exchange.requestView(rawHead))
+        exchange.accessLogLine = line
+    }
+
+    /// Keeps what the access log needs from a backend's final response head.
+    @inline(__always)
+    static func recordBackendHead(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) {
+        if exchange.stats.logsResponseHead { self.writeResponseFields(of: exchange, rawHead, isBackend: true) }
+    }
+
+    /// Keeps what the access log needs from the client's final response head, which begins at the index `start`.
+    ///
+    /// No part of `output` has been queued yet. If `mayHaveBody` is false, it ends with the head.
+    @inline(__always)
+    static func recordResponseHead(of exchange: Exchange, in output: ByteBuffer, from start: Int, mayHaveBody: Bool) {
+        guard exchange.stats.logsResponseHead else { return }
+        output.withUnsafeReadableBytes { bytes in
+            let response = UnsafeRawBufferPointer(rebasing: bytes[(start - output.readerIndex)...])
+            let bodyLength: Int = mayHaveBody ? ResponseHeadWriter.bodyLength(of: response[...]) : 0
+            exchange.stats.headBytes = exchange.stats.bytesOut + UInt64(bytes.count - bodyLength)
+            self.writeResponseFields(of: exchange, response, isBackend: false)
+        }
+    }
+
+    private static func writeResponseFields(of exchange: Exchange, _ head: UnsafeRawBufferPointer, isBackend: Bool) {
+        guard let log = exchange.extras?.accessLog ?? exchange.worker.accessLog,
+            var line = exchange.accessLogLine.take()
+        else { return }
+        log.writeResponseFields(&line, head, isBackend: isBackend)
         exchange.accessLogLine = line
     }
 
@@ -88,7 +115,6 @@ enum ExchangeRecorder {
             errorDetail: lazyState?.errorDetail,
             failedAttempts: lazyState?.failedAttemptsLogValue ?? "",
             trace: trace,
-            responseHeaders: lazyState?.loggedHeaders,
             pool: exchange.pool,
             backend: exchange.backend?.shared,
             requestBytes: exchange.requestBodyReader.payloadBytes,

@@ -44,7 +44,9 @@ enum ResponseHeadWriter {
         headOffset: Int,
         body: ResponseBodyStream?
     ) {
-        defer { exchange.extras?.loggedHeaders?.record(sent: output, from: headOffset) }
+        defer {
+            ExchangeRecorder.recordResponseHead(of: exchange, in: output, from: headOffset, mayHaveBody: body == nil)
+        }
         guard !exchange.filterStates.activeStates.isEmpty else { return }
         let offset = headOffset - output.readerIndex
         let bodyLength = body != nil ? 0 : output.withUnsafeReadableBytes { self.bodyLength(of: $0[offset...]) }
@@ -64,7 +66,7 @@ enum ResponseHeadWriter {
     }
 
     /// Returns the body length of a serialized response, in bytes.
-    private static func bodyLength(of response: Slice<UnsafeRawBufferPointer>) -> Int {
+    static func bodyLength(of response: Slice<UnsafeRawBufferPointer>) -> Int {
         let lineFeed = UInt8(ascii: "\n")
         let last = response.indices.dropFirst(2).first { response[$0] == lineFeed && response[$0 - 2] == lineFeed }
         return last.map { response.endIndex - $0 - 1 } ?? 0
@@ -87,7 +89,7 @@ enum ResponseHeadWriter {
             headStart: start,
             pool: pool
         )
-        exchange.extras?.loggedHeaders?.record(sent: output, from: start)
+        ExchangeRecorder.recordResponseHead(of: exchange, in: output, from: start, mayHaveBody: false)
     }
 
     /// Writes an interim (1xx) head, to which the route's header changes do not apply.

@@ -172,7 +172,7 @@ enum ResponseReader {
         {
             exchange.connection.pin(upstream)
         }
-        if status >= 200 || status == 101 { exchange.extras?.loggedHeaders?.record(rawHead, as: .received) }
+        if status >= 200 || status == 101 { ExchangeRecorder.recordBackendHead(of: exchange, rawHead) }
         if let extras = exchange.extras, status >= 200,
             let response = extras.responseObserver?.onHead(rawHead, FilterContext(exchange))
         {
