@@ -12,7 +12,7 @@ from traffic import Observation
 
 DENIALS = {"401", "403", "413"}
 # The aspects whose appearance reveals what the original withheld.
-SECRETS = {"HTTP_AUTHORIZATION", "PHP_AUTH_PW", "HTTP_X_IN", "HTTP_COOKIE", "client x-script"}
+SECRETS = {"HTTP_AUTHORIZATION", "HTTP_PROXY_AUTHORIZATION", "PHP_AUTH_PW", "HTTP_X_IN", "HTTP_COOKIE", "client x-script"}
 CLOSED_STATUSES = {"now returns 501": "501", "now denied": "403"}
 # A regex for a reported line, and one for the aspects that it can affect. Other lines can affect all.
 DIRECTIVE_ASPECTS = {
@@ -24,6 +24,7 @@ DIRECTIVE_ASPECTS = {
     r"^(fastcgi_param|set-param) HTTP_AUTHORIZATION|^pass-header": "AUTH|REMOTE_USER|remote_user",
     r"^(fastcgi_param|set-param) (?!SCRIPT_FILENAME)(\w+)": r"^\2$",
     r"^underscores_in_headers": "SHOP_KEY",
+    r"^monitor-uri": "^$",
     r"^errorfile": "body",
 }
 # A phrase in a remark that most sites get, and a regex for the only aspects that it announces.
@@ -37,6 +38,10 @@ ADVICE_ASPECTS = {
 PHRASE_ASPECTS = {
     "the requested host as SERVER_NAME": "SERVER_NAME",
     "a REMOTE_USER only if": "REMOTE_USER",
+    "a user only if Apus has authenticated one": "remote_user",
+    "SERVER_NAME without a port": "SERVER_NAME",
+    "REQUEST_URI as the client sent it": "REQUEST_URI",
+    "DOCUMENT_URI and no PATH_TRANSLATED": "DOCUMENT_URI|PATH_TRANSLATED",
     "/readyz": "probe during a stop",
 }
 
@@ -104,6 +109,8 @@ class PHPReport:
             value = unquote(value or "").rstrip("?&")
         if aspect in ["HTTP_HOST", "SERVER_NAME"] and re.search("port of the Host header|Host header with its port", self.text):
             value = value and value.partition(":")[0]
+        if aspect.startswith("log ") and value and self.mentions("REDACTED"):
+            value = value.replace("token=REDACTED", "token=secret")
         if aspect == "client location" and value:
             value = re.sub(r"^http://shop\.example(:\d+)?/", "/", value)
         return value
@@ -117,6 +124,7 @@ class PHPReport:
             "get 405 for missing files and directories": after == "405" and "script" not in original,
             "a path after the script gets 404": after == "404" and ".php/" in request.path,
             "monitor-uri also matches URLs with a query": request.target.startswith("/up?"),
+            "names no .php script gets 404": after == "404" and "script" not in original and before in ["403", "404"],
         }
         return any(applies and self.mentions(phrase) for phrase, applies in cases.items())
 
@@ -140,6 +148,10 @@ class PHPReport:
             aspects &= {"status", "script"}
         if "script" not in result and result["status"] >= "300" and self.mentions("Errors and redirects use built-in bodies"):
             aspects -= {"client cache-control"} | ({"client x-reply", "log $sent_http_x_reply"} if result["status"] >= "400" else set())
+        if request.path == "/up" and self.mentions("has no body or added headers") and self.mentions("and is logged"):
+            aspects -= {"client cache-control", "client x-reply", "log"}
+        if self.mentions("escapes values as JSON in a JSON object"):
+            aspects = {name for name in aspects if not (name.startswith("log ") and "\\x" in result.get(name, ""))}
         for phrase, affected in PHRASE_ASPECTS.items():
             aspects = {name for name in aspects if not (self.mentions(phrase) and re.search(affected, name))}
         return sorted(name for name in aspects if not any(remark.accounts_for(name) for remark in remarks))

@@ -1,7 +1,6 @@
 """Generates nginx and HAProxy sites that run PHP, and requests for them, from a seed."""
 
 import random
-import re
 import socket
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,10 +12,11 @@ PATHS = [
     "/admin/", "/admin/users", "/admin/tool.php", "/admin/note.txt", "/shop", "/shop/", "/shop/cart", "/docs/", "/assets/a.css",
     "/assets/missing.css", "/upload/pic.jpg", "/upload/evil.php", "/upload/pic.jpg/x.php", "/api/v1/a%20b", "/leave", "/up",
 ]
-QUERIES = ["", "", "?k=one", "?j=1&k=a%20b", "?next=https://shop.example/cart"]
+QUERIES = ["", "", "?k=one", "?j=1&k=a%20b", "?token=secret", "?next=https://shop.example/cart"]
 HEADERS = [
     "X-In: one", 'X-In: Bücher "2" \\', "Referer: https://shop.example/from?a=1", "X-Forwarded-For: 203.0.113.9", "Shop_Key: k-42",
     "Authorization: Basic Ym9iOnNlY3JldA==", "Cookie: k=one", "X-Status: 404", "X-Status: 500", "X-Length: unknown",
+    "Proxy-Authorization: Basic Ym9iOnNlY3JldA==",
 ]
 
 FALLBACKS = [
@@ -33,9 +33,8 @@ NGINX_LOG_FIELDS = """$remote_addr $remote_user $time_local $time_iso8601 $msec 
     $server_protocol $scheme $host $server_name $status $body_bytes_sent $bytes_sent $request_length $request_time $http_referer
     $http_host $http_x_forwarded_for $http_x_in $content_length $cookie_k $arg_k $sent_http_x_reply $upstream_http_x_script
     $upstream_status $upstream_addr $upstream_response_time $connection $pipe""".split()
-HAPROXY_LOG_FIELDS = """%ci %cp %ST %{+Q}ST %B %{+Q}B %U %r %{+Q}r %HM %HU %HP %HQ %HV %{+Q}HM %f %b %{+Q}b %s %rc %Ta %Tt %Tr %Tc %T %tr
-    %Ts %ms %ts %[src] %[capture.req.hdr(1)] %{+Q}[capture.req.hdr(1)] %{+Q,+E}[capture.req.hdr(1)] %[capture.req.hdr(2)]
-    %[capture.res.hdr(0)] %hr %hs""".split()
+HAPROXY_LOG_FIELDS = """%ci %cp %ST %B %U %r %HM %HU %HP %HQ %HV %f %b %s %rc %Ta %Tt %Tr %Tc %T %tr %Ts %ms %ts %[src]
+    %[capture.req.uri] %[capture.req.hdr(1)] %[capture.req.hdr(2)] %[capture.res.hdr(0)] %hr %hs""".split()
 # The fields that are numbers in every line, and so need no quotes in JSON.
 NUMBERS = ["$status", "$body_bytes_sent", "$request_time", "$connection", "%ST", "%B", "%Ta", "%ms"]
 HAPROXY_CONDITIONS = ["path_beg /admin/", "path_end .php", "path /login", "path_beg /upload/", "method POST", "hdr(x-in) -m found"]
@@ -159,9 +158,9 @@ class PHPSite:
         lines += ["frontend web", f"bind 127.0.0.1:{self.port}"]
         lines += [f"capture request header {name} len 64" for name in ["User-Agent", "X-In", pick(["Host", "X-Forwarded-For"])]]
         lines.append("capture response header X-Script len 64")
-        fields = HAPROXY_LOG_FIELDS
+        fields = [pick(["%", "%", "%{+Q}", "%{+Q,+E}"]) + name[1:] for name in HAPROXY_LOG_FIELDS]
         if self.logs_json:
-            fields = [re.sub(r"\(1\)", "(1),json(utf8s)", name) for name in fields if "+Q" not in name and name != "%hr"]
+            fields = [name.replace("(1)", "(1),json(utf8s)") for name in HAPROXY_LOG_FIELDS if name != "%hr"]
         lines.append(f"log-format '{self.log_format('%[capture.req.hdr(0)]', fields)}'")
         lines += self.maybe(0.2, "monitor-uri /up") + self.maybe(0.1, "option dontlog-normal")
         lines += self.maybe(0.15, f"http-request set-log-level silent if {{ {pick(HAPROXY_CONDITIONS)} }}")

@@ -26,7 +26,7 @@ echo 'text:script';
 """
 VARIABLES = """SCRIPT_NAME SCRIPT_FILENAME PATH_INFO PATH_TRANSLATED PHP_SELF QUERY_STRING REQUEST_URI DOCUMENT_URI DOCUMENT_ROOT
     REQUEST_METHOD CONTENT_TYPE SERVER_PROTOCOL SERVER_NAME HTTPS REMOTE_ADDR REMOTE_USER APP_ENV PHP_AUTH_PW HTTP_AUTHORIZATION
-    HTTP_HOST HTTP_COOKIE HTTP_REFERER HTTP_X_IN HTTP_X_OUT HTTP_SHOP_KEY""".split()
+    HTTP_PROXY_AUTHORIZATION HTTP_HOST HTTP_COOKIE HTTP_REFERER HTTP_X_IN HTTP_X_OUT HTTP_SHOP_KEY""".split()
 COMBINED = r'(\S+) - (\S+) \[(.*?)\] "(.*?)" (\S+) (\S+) "(.*?)" ".*"'
 COMBINED_FIELDS = "$remote_addr $remote_user $time_local $request $status $body_bytes_sent $http_referer".split()
 # Fields that vary between runs, of which only the form is compared.

@@ -6,13 +6,6 @@ import Testing
     private static let proxy: String = "proxy_pass http://10.0.0.1;"
     private static let root: String = "location / { \(proxy) }"
 
-    private func expect(_ text: String, in imported: Imported) {
-        let output: String = (imported.yaml + imported.outcome.diagnostics.reportLines.joined()).split(
-            whereSeparator: \.isWhitespace
-        ).joined(separator: " ")
-        #expect(output.contains(text))
-    }
-
     @Test(
         "in an nginx server",
         arguments: [
@@ -145,7 +138,7 @@ import Testing
         let second: Imported = try haproxy(
             "global\nlog stdout local0\nlisten a\nmode http\nbind :80\nlog global\ncapture request header A len 9\nlog-format '%ST %sslc %hr %{+Q}r'"
         )
-        expect(#"${status} - {${header:a}} "${request}""#, in: second)
+        expect(#"${status} - {${client_header:a|}} "${request|}""#, in: second)
         expect("logs - for sslc", in: second)
     }
 

@@ -2,6 +2,21 @@ import ApusConfiguration
 
 /// Translates HAProxy format strings into Apus templates.
 enum HAProxyFormatTranslator {
+    /// A piece of a format string.
+    enum Part {
+        case literal(Substring)
+        /// An alias or a sample fetch, and whether `+Q` puts quotes around it.
+        case fetch(String, isQuoted: Bool)
+    }
+
+    /// The name under which `%Ts.%ms` is translated as one value.
+    private static let preciseTimeFetch: String = "Ts.ms"
+    /// The aliases for numbers, dates and states, which `+Q` does not affect.
+    private static let unquotedAliases: Set<String> = [
+        "B", "ST", "U", "T", "Ta", "Tc", "Td", "Th", "Ti", "Tl", "Tq", "TR", "Tr", "Ts", "Tt", "Tu", "Tw", "ac", "bc",
+        "bp", "bq", "cp", "fc", "fp", "lc", "ms", "pid", "rc", "rt", "sc", "sp", "sq", "t", "tr", "trg", "trl", "ts",
+        "tsc",
+    ]
     /// Maps HAProxy sample fetches to the equivalent Apus variables.
     private static let variableNamesByFetch = [
         "src": "client_ip", "src_port": "client_port", "dst_port": "port", "path": "path", "query": "query",
@@ -11,7 +26,7 @@ enum HAProxyFormatTranslator {
         "HP": "path", "HPO": "path", "HU": "path",
         "method": "request:method", "capture.req.method": "request:method", "HM": "request:method",
         "ssl_fc_protocol": "tls:version", "sslv": "tls:version",
-        "ssl_fc_sni": "tls:sni", "hostname": "node:name", "H": "node:name",
+        "ssl_fc_sni": "tls:sni", "hostname": "node:name", "H": "node:name", preciseTimeFetch: "time:unix",
     ]
     /// HAProxy sample fetches whose value includes both the path and the query.
     static let fetchesIncludingQuery: Set = ["url", "pathq", "capture.req.uri", "HU"]
@@ -27,29 +42,36 @@ enum HAProxyFormatTranslator {
     ///
     /// `mapTranslator`: Collects any generated maps.
     static func translateFormatString(_ text: String, using mapTranslator: HAProxyMapTranslator) -> String? {
-        replacingFetches(in: text) { translateFetch(HAProxySampleFetch($0), mapTranslator) }
+        var written: String = ""
+        for part in parts(of: text) {
+            switch part {
+            case .literal(let text): written += text
+            case .fetch(let name, let isQuoted):
+                guard let value = translateFetch(HAProxySampleFetch(name), mapTranslator) else { return nil }
+                written += isQuoted ? "\"\(value)\"" : value
+            }
+        }
+        return written
     }
 
-    /// Replaces each `%alias` and `%[fetch]`, or returns nil if `translate` does.
-    static func replacingFetches(in text: String, with translate: (String) -> String?) -> String? {
-        var written = ""
-        var rest = text.replacing("%Ts.%ms", with: "${time:unix}")[...]
+    /// Splits a format string at each `%alias` and `%[fetch]`.
+    static func parts(of text: String) -> [Part] {
+        guard text.utf8.contains(UInt8(ascii: "%")) else { return [.literal(text[...])] }
+        var parts: [Part] = []
+        var rest: Substring = text.replacing("%Ts.%ms", with: "%[\(preciseTimeFetch)]")[...]
         while let match = rest.firstMatch(
             of: #/%(?:(%)|(?:\{([^}]*)\})?(?:\[((?:[^\[\]]|\[[^\]]*\])*)\]|([a-zA-Z]+)))/#
         ) {
-            written += rest[..<match.range.lowerBound]
-            let output = match.output
-            if output.1 != nil {
-                written += "%"
-            } else if let value = translate(String(output.3 ?? output.4 ?? "")) {
-                let isQuoted = output.2?.contains("+Q") ?? false
-                written += isQuoted ? "\"\(value)\"" : value
-            } else {
-                return nil
-            }
+            let (_, percent, flags, fetch, alias) = match.output
+            let name: String = String(fetch ?? alias ?? "")
+            let isQuoted: Bool = flags?.contains("+Q") == true && (alias == nil || !unquotedAliases.contains(name))
+            parts += [
+                .literal(rest[..<match.range.lowerBound]),
+                percent.map(Part.literal) ?? .fetch(name, isQuoted: isQuoted),
+            ]
             rest = rest[match.range.upperBound...]
         }
-        return written + rest
+        return parts + [.literal(rest)]
     }
 
     /// Translates an HAProxy sample fetch into an Apus `${}` variable or a constant, or nil if it is unsupported.

@@ -63,6 +63,7 @@ extension HAProxyImporter {
         var settings: Settings = Settings()
         settings["root"] = .text(RouteMatchBuilder.withoutTrailingSlash(root))
         (settings["scripts"], settings["fallback"]) = (["/**.php"], "off")
+        if !passesAuthorization(app) { settings["params.HTTP_AUTHORIZATION"] = "" }
         for line in app.lines {
             switch line.words[0] {
             case "docroot", "index", "acl", "log-stderr", "pass-header", "option", "no": break
@@ -84,6 +85,27 @@ extension HAProxyImporter {
             }
         }
         ImportedFastCGI.reportCaveats(ofAllScriptsAt: use.origin, to: diagnostics)
+        if settings["path_info"] == nil {
+            diagnostics.add(.changed, use.origin, "a path after the script gets 404: set fastcgi.path_info to allow it")
+        }
+        diagnostics.addGeneral(
+            "Scripts get SERVER_NAME without a port, REQUEST_URI as the client sent it, a REMOTE_USER only if Apus has "
+                + "authenticated one, DOCUMENT_URI and no PATH_TRANSLATED. A path that names no .php script gets 404."
+        )
         return settings
+    }
+
+    /// Whether all scripts get `Authorization`, which HAProxy withholds unless `pass-header` names it.
+    private func passesAuthorization(_ app: HAProxySection) -> Bool {
+        let passes: [HAProxyLine] = app.lines.filter {
+            $0.keyword == "pass-header" && $0.arguments.first?.lowercased() == "authorization"
+        }
+        guard !passes.contains(where: { $0.arguments.count == 1 }) else { return true }
+        for line in passes {
+            let advice: String =
+                "no script gets this header: send these requests to a pool without fastcgi.params.HTTP_AUTHORIZATION"
+            diagnostics.add(.broken, line.origin, advice)
+        }
+        return false
     }
 }

@@ -4,16 +4,14 @@ import ApusConfiguration
 extension HAProxyImporter {
     /// The aliases and sample fetches that have an equivalent only in the access log.
     private static let logVariables: [String: String] = [
-        "ST": "status", "status": "status", "B": "bytes_out", "r": "request", "HU": "target", "HM": "method",
-        "f": "listener", "fe_name": "listener",
-        "b": "pool", "be_name": "pool", "s": "backend", "srv_name": "backend", "rc": "retries", "Ta": "total_ms",
-        "T": "time_clf", "trg": "time_clf",
+        "ST": "status", "status": "status", "r": "request", "HU": "target", "HM": "method", "f": "listener",
+        "fe_name": "listener", "rc": "retries", "T": "time_clf", "trg": "time_clf",
     ]
     /// The aliases that Apus measures or formats differently.
     private static let similarLogVariables: [String: String] = [
         "t": "time_clf", "tr": "time_clf", "Tl": "time_clf", "trl": "time_clf", "Ts": "time:unix", "ft": "listener",
-        "U": "bytes_in",
-        "Tt": "total_ms", "Tc": "connected_ms", "Tr": "answered_ms",
+        "b": "pool", "be_name": "pool", "s": "backend", "srv_name": "backend", "B": "bytes_out", "U": "bytes_in",
+        "Ta": "total_ms", "Tt": "total_ms", "Tc": "connected_ms", "Tr": "answered_ms",
     ]
 
     /// Gives the access log the format of the first frontend that has one.
@@ -38,20 +36,30 @@ extension HAProxyImporter {
         for other in formats where other.line.arguments != line.arguments {
             diagnostics.add(.notImported, other.line.origin, "all listeners share one access log format")
         }
+        importedConfig.settings["log.access"] = ["to": target, "format": .text(logFormat(of: line, in: section))]
+    }
+
+    private func logFormat(of line: HAProxyLine, in section: HAProxySection) -> String {
+        var format: ImportedLogFormat = ImportedLogFormat()
         var (similar, unsupported): ([String], [String]) = ([], [])
-        let format: String? = HAProxyFormatTranslator.replacingFetches(in: text) { name in
-            if let variable = Self.similarLogVariables[name] {
-                similar.append(name)
-                return "${\(variable)}"
+        for part in HAProxyFormatTranslator.parts(of: line.arguments.joined(separator: " ")) {
+            switch part {
+            case .literal(let text): format.append(literal: text)
+            case .fetch(let name, let isQuoted):
+                let approximation: String? = Self.similarLogVariables[name].map { "${\($0)}" }
+                let template: String? = approximation ?? logValue(of: name, in: section)
+                if approximation != nil { similar.append(name) } else if template == nil { unsupported.append(name) }
+                format.append(literal: isQuoted ? "\"" : "")
+                format.append(template: template, mayBeEmpty: isQuoted || name == "HQ")
+                format.append(literal: isQuoted ? "\"" : "")
             }
-            let value: String? = logValue(of: name, in: section)
-            if value == nil { unsupported.append(name) }
-            return value ?? "-"
         }
-        importedConfig.settings["log.access"] = ["to": target, "format": .text(format ?? text)]
         for (value, names) in [("a similar value", similar), ("-", unsupported)] where !names.isEmpty {
             diagnostics.add(.changed, line.origin, "Apus logs \(value) for \(names.joined(separator: ", "))")
         }
+        diagnostics.addGeneral(ImportedLogFormat.generalDifference)
+        diagnostics.addGeneral(#"The access log escapes values as JSON in a JSON object, and elsewhere as in \x22."#)
+        return format.text
     }
 
     private func logValue(of name: String, in section: HAProxySection) -> String? {
@@ -73,6 +81,15 @@ extension HAProxyImporter {
         }
     }
 
+    /// The value of a captured sample fetch; HAProxy sees forwarding headers and the `Host` as the client sent them.
+    private func capturedValue(of text: String) -> String? {
+        let fetch: HAProxySampleFetch = HAProxySampleFetch(text)
+        guard ["hdr", "req.hdr", "req.fhdr"].contains(fetch.name), fetch.converters.isEmpty,
+            !fetch.argument.isEmpty, !fetch.argument.contains(",")
+        else { return HAProxyFormatTranslator.translateFetch(fetch, mapTranslator) }
+        return "${client_header:\(fetch.argument.lowercased())}"
+    }
+
     /// The values of a section's capture slots; nil for one that is unsupported.
     private func captures(in section: HAProxySection, ofRequest: Bool) -> [String?] {
         let side: String = ofRequest ? "request" : "response"
@@ -81,13 +98,9 @@ extension HAProxyImporter {
             guard line.words.prefix(3).contains("capture"), let length = line.word(after: "len") else { return [] }
             if line.words[0] == "capture" ? line.words[1] != side : !ofRequest { return [] }
             let header: String? = line.word(after: "header").map {
-                "${\(ofRequest ? "header" : "backend_header"):\($0.lowercased())}"
+                "${\(ofRequest ? "client_header" : "backend_header"):\($0.lowercased())}"
             }
-            let value: String? =
-                header
-                ?? line.word(after: "capture").flatMap {
-                    HAProxyFormatTranslator.translateFetch(HAProxySampleFetch($0), mapTranslator)
-                }
+            let value: String? = header ?? line.word(after: "capture").flatMap(capturedValue)
             // A capture may have been cut short to keep a credential out of the log.
             let isSecret: Bool = ["auth", "cookie", "key", "token"].contains { value?.contains($0) == true }
             diagnostics.add(

@@ -76,7 +76,12 @@ extension HAProxyRuleTranslator {
 
     /// The steps for `monitor-uri` and `monitor fail`.
     func monitorSteps() -> [RoutingTreeNode] {
-        guard let path = section.lastLine(withKeyword: "monitor-uri")?.arguments.first else { return [] }
+        guard let monitor = section.lastLine(withKeyword: "monitor-uri"), let path = monitor.arguments.first else {
+            return []
+        }
+        let advice: String =
+            "this URL keeps responding with 200 while a node drains, and is logged: let load balancers probe /readyz at health.address"
+        diagnostics.add(.changed, monitor.origin, advice)
         let failures: [RoutingTreeNode] = section.allLines(withKeyword: "monitor").compactMap { line in
             let when: ConditionExpression = conditionWithOutages(of: line)
             if !when.hasUnknownCondition, section.listenerKind == .http {

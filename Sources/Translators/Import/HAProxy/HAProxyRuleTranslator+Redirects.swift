@@ -32,6 +32,9 @@ extension HAProxyRuleTranslator {
         } else if let target = optionValue("location"),
             let template = HAProxyFormatTranslator.translateFormatString(target, using: mapTranslator)
         {
+            if template.starts(with: #/\$\{(header|cookie|query):[^}]*\}(?!:)/#) {
+                diagnostics.add(.changed, line.origin, "Apus percent-encodes this value, so it cannot be a whole URL")
+            }
             route = redirectRoute(template, status)
         } else if let target = optionValue("prefix"),
             let template = HAProxyFormatTranslator.translateFormatString(target, using: mapTranslator)

@@ -17,7 +17,7 @@ extension NginxImporter {
         let all: NginxAccessLogs = NginxAccessLogs(scope)
         let log: NginxDirective = logs.first { $0.firstArgument == all.targets.first } ?? first
         importedConfig.settings["log.access.to"] = .text(all.destination(of: log.firstArgument))
-        importedConfig.settings["log.access.format"] = accessLogFormat(of: log, in: scope)
+        importedConfig.settings["log.access.format"] = accessLogFormat(named: log.logFormatName, in: scope)
         var (reported, hasSyslog): (Set<String>, Bool) = ([], false)
         // A log that every server overrides gets no requests.
         let unused: [NginxDirective] = scope.peek("access_log").filter {
@@ -130,25 +130,6 @@ extension NginxImporter {
             facility: value("facility") ?? "local7",
             tag: value("tag")
         )
-    }
-
-    private func accessLogFormat(of log: NginxDirective, in scope: NginxScope) -> Setting {
-        let combined =
-            #"${client_ip} - ${user} [${time_clf}] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#
-        let name = log.logFormatName
-        guard name != "combined",
-            let format = scope.allDirectives("log_format").last(where: { $0.firstArgument == name })
-        else {
-            return "combined"
-        }
-        let parts = format.arguments.dropFirst().filter { !$0.hasPrefix("escape=") }
-        let (template, unsupported): (String, [String]) = NginxVariableTranslator(scope: scope).translateLogFormat(
-            parts.joined()
-        )
-        if !unsupported.isEmpty {
-            reportBehaviorDifference(format, "Apus logs - for \(unsupported.joined(separator: ", "))")
-        }
-        return template == combined ? "combined" : .text(template)
     }
 }
 

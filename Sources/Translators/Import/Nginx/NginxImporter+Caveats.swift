@@ -3,11 +3,6 @@ import Base
 
 // Reports the cases in which a directive that is otherwise imported exactly, or is unneeded, behaves differently.
 extension NginxImporter {
-    /// Log variables that Apus measures differently.
-    private static let approximateLogVariables: Set<String> = [
-        "bytes_sent", "request_length", "upstream_status", "upstream_response_time", "server_name",
-    ]
-
     func reportCaveats(in main: [NginxDirective]) {
         let all: [NginxDirective] = main.withDescendants
         for directive in all {
@@ -70,11 +65,6 @@ extension NginxImporter {
             return "to send a Server header, set response_headers"
         case "disable_symlinks" where first == "off":
             return "Apus follows only symlinks within the document root or into files.links"
-        case "log_format":
-            let names: [String] = NginxBuiltinVariables.variables(in: text).map(\.name).filter(
-                approximateLogVariables.contains
-            )
-            return names.isEmpty ? nil : "Apus logs a similar value for \(names.joined(separator: ", "))"
         case "proxy_set_header" where text.contains("$proxy_add_x") && first.lowercased() != "x-forwarded-for":
             return "this header gets only the client IP, not the list of proxies"
         case "map" where NginxMapTranslator.ignoresQuery(directive):

@@ -16,45 +16,11 @@ struct NginxVariableTranslator {
         "http_host": "host", "server_port": "port", "uri": "path", "document_uri": "path", "args": "query",
         "query_string": "query", "request_id": "request_id", "ssl_client_s_dn": "certificate_subject",
     ]
-    /// The nginx variables that have an Apus equivalent only in access log formats.
-    private static let logVariablesByNginxName = [
-        "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
-        "server_protocol": "protocol", "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
-        "body_bytes_sent": "bytes_out", "bytes_sent": "bytes_out", "request_length": "bytes_in",
-        "upstream_addr": "backend",
-        "upstream_response_time": "answered_s", "upstream_connect_time": "sent_s",
-        "upstream_header_time": "answered_s", "ssl_protocol": "tls_version",
-        "http_user_agent": "user_agent", "http_referer": "referer", "upstream_status": "status",
-        "remote_user": "user", "upstream_cache_status": "cache", "server_name": "host",
-        "content_type": "header:content-type", "content_length": "header:content-length",
-    ]
     /// The nginx variables whose equivalents Kubernetes objects cannot use.
     private static let fileOnlyVariablesByNginxName: [String: String] = [
         "request_method": "request:method", "ssl_protocol": "tls:version", "ssl_server_name": "tls:sni",
         "hostname": "node:name", "msec": "time:unix",
     ]
-
-    /// Converts a log format, and returns the unsupported variables, which become `-`.
-    func translateLogFormat(_ text: String) -> (format: String, unsupported: [String]) {
-        var (format, unsupported): (String, [String]) = ("", [])
-        var rest: Substring = text[...]
-        for (name, range) in NginxBuiltinVariables.variables(in: text) {
-            let value: String? =
-                Self.logVariable(named: name).map { "${\($0)}" } ?? translateVariables(in: String(text[range]))
-            if value == nil { unsupported.append("$" + name) }
-            format += rest[..<range.lowerBound] + (value ?? "-")
-            rest = rest[range.upperBound...]
-        }
-        return (format + rest, unsupported)
-    }
-
-    private static func logVariable(named name: String) -> String? {
-        for (prefix, kind) in [("sent_http_", "response_header:"), ("upstream_http_", "backend_header:")]
-        where name.hasPrefix(prefix) {
-            return kind + name.dropFirst(prefix.count).lowercased().replacing("_", with: "-")
-        }
-        return logVariablesByNginxName[name]
-    }
 
     /// Converts nginx variables to Apus variables.
     ///

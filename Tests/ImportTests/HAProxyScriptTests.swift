@@ -1,0 +1,27 @@
+import Testing
+
+@testable import Import
+
+@Suite struct HAProxyScriptTests {
+    @Test(arguments: [
+        ("", true), ("pass-header authorization", false), ("pass-header Authorization if { path /a }", true),
+        ("pass-header X-Other", true),
+    ])
+    func scriptsGetAuthorizationOnlyIfItIsPassed(line: String, isWithheld: Bool) throws {
+        let proxy = "listen a\nmode http\nbind :81\nuse-fcgi-app b\nserver a 10.0.0.1:9000 proto fcgi"
+        let imported = try haproxy("\(proxy)\nfcgi-app b\ndocroot /app\nindex index.php\n\(line)")
+        #expect(imported.yaml.contains("HTTP_AUTHORIZATION: \"\"") == isWithheld, "\(imported.yaml)")
+        if line.contains(" if ") { expect("no script gets this header", in: imported) }
+        expect("no PATH_TRANSLATED", in: imported)
+    }
+
+    @Test func aRedirectToAClientsURLIsReported() throws {
+        let proxy = "listen a\nmode http\nbind :81\nhttp-request redirect location"
+        expect("cannot be a whole URL", in: try haproxy("\(proxy) %[req.hdr(referer)]"))
+        #expect(try haproxy("\(proxy) %[req.hdr(x-scheme)]://a.example/").remarks.isEmpty)
+    }
+
+    @Test func aMonitorURIPointsToTheReadinessEndpoint() throws {
+        expect("probe /readyz", in: try haproxy("listen a\nmode http\nbind :81\nmonitor-uri /up"))
+    }
+}
