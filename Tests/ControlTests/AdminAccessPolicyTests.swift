@@ -1,4 +1,5 @@
 import ApusConfiguration
+import TestSupport
 import TestTraits
 import Testing
 
@@ -119,11 +120,12 @@ struct AdminAccessPolicyTests {
 
     @Test("the owner's client commands a port, also after a restart and on any address of a wildcard")
     func owner() async throws {
-        let port = try await ServerHarness.with(server(.ip("0.0.0.0", port: 0))) { bound in
-            if case .ip(_, let port) = bound { port } else { 0 }
-        }
+        let reservation = try RefusingPort(host: "0.0.0.0")
+        defer { withExtendedLifetime(reservation) {} }
+        let port = reservation.number
         let client = AdminClient(endpoint: .ip("127.0.0.2", port: port), timeout: .seconds(60), prefersOwnerToken: true)
         for _ in 0..<2 {
+            ProcessSpawner.waitForPendingSpawn()
             let report = try await ServerHarness.with(server(.ip("0.0.0.0", port: port))) { _ in
                 try await ServerHarness.blocking { try client.checkConnectivity().report }
             }

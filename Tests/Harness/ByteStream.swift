@@ -1,4 +1,5 @@
 import Glibc
+import TestSupport
 
 /// A connected socket with a buffer, from which lines, heads and bodies are read.
 ///
@@ -18,20 +19,15 @@ final class ByteStream: @unchecked Sendable {
 
     deinit { close() }
 
-    func close() {
-        if isClosed.update({ was in
-            defer { was = true }; return !was
-        }) {
-            Glibc.close(descriptor)
-        }
-    }
+    func close() { end { Glibc.close($0) } }
 
-    func reset() {
-        if isClosed.update({ was in
-            defer { was = true }; return !was
-        }) {
-            TestSocket.reset(descriptor)
-        }
+    func reset() { end(TestSocket.reset) }
+
+    /// Returns once the peer can see the end, which a starting child process delays by holding the descriptor.
+    private func end(_ closeDescriptor: (CInt) -> Void) {
+        guard !isClosed.update({ exchange(&$0, with: true) }) else { return }
+        closeDescriptor(descriptor)
+        ProcessSpawner.waitForPendingSpawn()
     }
 
     /// Once the stream is closed, its descriptor may belong to a connection of another test.
