@@ -38,6 +38,8 @@ package struct BackendView: Decodable, Sendable {
     package var configuredWeight: Int
     /// `up`, `down`, `unchecked` or `draining`.
     package var state: String
+    /// Why the backend gets no traffic from the queried node; nil if it may get some.
+    package var idleReason: String?
     /// The requests in flight.
     package var inFlight: InFlight
     /// Requests that this node has sent there.

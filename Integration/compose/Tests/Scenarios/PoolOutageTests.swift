@@ -51,24 +51,33 @@ extension Scenarios {
         scenario.expect(later.failures.isEmpty, "after recovery: \(later.failureSummary)")
     }
 
+    /// The backends of the pool `web`, as each node sees them.
+    private static func webBackends() async throws -> [BackendView] {
+        try await concurrently(Instance.all) { try await $0.pools() }.joined().filter { $0.name == "web" }
+            .flatMap(\.backends)
+    }
+
     /// Nodes stay ready and return 503 with the reason, since other hosts could do no better.
     private static func ordinaryPoolDown(_ scenario: Scenario) async throws {
-        var down = Date()
+        var (down, settled) = (Date(), Date())
         let result = try await scenario.withLoad(rate: 50, title: "all backends of the pool web are down") { load in
             try await concurrently(Backend.mocks) { try await $0.setMode("unready") }
             try await Docker.stop(Backend.nginx.map(\.container))
             try await eventually("all nodes see every backend of the pool web down", within: .seconds(15)) {
-                try await concurrently(Instance.all) { try await $0.pools() }
-                    .allSatisfy { $0.filter { $0.name == "web" }.flatMap(\.backends).allSatisfy { $0.state == "down" } }
+                try await Self.webBackends().allSatisfy { $0.state == "down" }
             }
             down = scenario.record.mark("all down")
+            // A node keeps trying a backend that other members report as down until two local checks have failed.
+            try await eventually("no node uses a backend as a last resort", within: .seconds(15)) {
+                try await Self.webBackends().allSatisfy { $0.idleReason != nil }
+            }
+            settled = scenario.record.mark("none in use")
             try await load.wait(forMore: 250)
             let up = try await L4LoadBalancer.healthyHosts()
             scenario.expect(up.count == 3, "HAProxy uses only \(up.sorted())")
         }
-        // A node keeps trying a backend that other members report as down until two local checks have failed.
-        let settled = down.addingTimeInterval(3)
         let (early, late) = (result.between(down, settled), result.between(settled))
+        scenario.expect(!late.failures.isEmpty, "no request was sent with all backends out of use")
         for (time, codes) in [(early, ["502", "503", "504"]), (late, ["503"])] {
             let outcomes = Set(time.failures.map(\.outcome))
             scenario.expect(time.succeeded == 0, "\(time.succeeded) requests succeeded with all backends down")
@@ -76,7 +85,7 @@ extension Scenarios {
                 codes.contains { outcome.hasPrefix("status \($0) (") } && outcome.contains("error=")
             }
             scenario.expect(
-                hasProxyStatus && !outcomes.isEmpty,
+                hasProxyStatus,
                 "clients got \(outcomes.sorted()), not \(codes) with Proxy-Status"
             )
         }
