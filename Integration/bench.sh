@@ -55,10 +55,23 @@ CASES=(
     "real-heads|request|GETs with 20 headers and 1 KB of cookies, 50 routes"
     "access-log|request|small GETs with an access log in JSON"
     "packaged|request|small GETs with an access log in JSON, Apus as two clustered instances"
-    "files-4k|request|files of 4 KiB from a directory"
-    "files-1m|request|files of 1 MiB from a directory"
+    "files-4k|request|200 files of 4 KiB from a directory"
+    "files-304|request|conditional requests for those files"
+    "files-1m|request|16 files of 1 MiB from a directory"
     "cache-4k|request|cache hits of 4 KiB"
     "cache-256k|request|cache hits of 256 KiB"
+    "cache-304|request|conditional cache hits"
+    "cache-miss|request|cache misses of 4 KiB, which are stored"
+    "buffered-upload|request|buffered uploads of 1 MiB"
+    "buffered-download|request|buffered responses of 1 MiB"
+    "upload-h2|request|uploads of 1 MiB to an HTTP/2 backend"
+    "cors|request|CORS preflights"
+    "auth-basic|request|GETs of 2 KiB with a password"
+    "auth-forward|request|GETs of 2 KiB with forward authentication"
+    "auth-jwt|request|GETs of 2 KiB with a known RS256 token"
+    "response-rules|request|GETs of 2 KiB whose response headers change"
+    "json-key|request|POSTs of 12 KB, hashed by a JSON member"
+    "metrics|scrape|the metrics of 2,000 backends"
     "php|request|pages of 2 KiB from php-fpm, with 20 headers and 1 KB of cookies"
     "tls-get|request|small GETs over TLS"
     "tls-full|connection|a TLS connection for each small GET, full handshakes"
@@ -87,6 +100,9 @@ CASES=(
     "idle-h2|connection|memory of idle HTTP/2 connections with TLS"
     "idle-page-tls|connection|memory of idle connections with TLS that have loaded a page"
     "idle-page-h2|connection|memory of idle HTTP/2 connections with TLS that have loaded a page"
+    "idle-download|connection|memory of stalled downloads"
+    "idle-cpu||CPU time without traffic, with two backends"
+    "commands||elapsed time of commands"
     "allocations|request|heap allocations"
     "cluster-worth||uneven traffic across nodes, backends with one worker each, exponential service times"
 )
@@ -136,8 +152,19 @@ run_case() {
         real-heads) ROUTES=50 compare http_load /api/tiny "${REAL_HEAD[@]}" ;;
         access-log) ACCESS_LOG=yes PEERS="$PEERS apus-unlogged" compare http_load /tiny ;;
         packaged) PACKAGED=yes ACCESS_LOG=yes compare http_load /tiny ;;
-        files-*) compare_files "/${CASE#files-}" ;;
+        files-*) compare_files "${CASE#files-}" ;;
+        cache-304) compare_cache_revalidations ;;
+        cache-miss) compare_cache_misses ;;
         cache-*) compare_cache_hits "${CASE#cache-}" ;;
+        buffered-*) compare_buffering "${CASE#buffered-}" ;;
+        upload-h2) compare_http2_uploads ;;
+        cors) compare_cors ;;
+        auth-basic) compare_basic_auth ;;
+        auth-forward) compare_forward_auth ;;
+        auth-jwt) compare_jwt ;;
+        response-rules) compare_response_rules ;;
+        json-key) compare_json_key ;;
+        metrics) compare_scrapes ;;
         php) compare_php ;;
         tls-get) SCHEME=https compare http_load /tiny ;;
         tls-full | tls-resumed) compare_handshakes "${CASE#tls-}" ;;
@@ -166,6 +193,9 @@ run_case() {
         idle-h2) SCHEME=https measure_idle_memory h2 "$((IDLE_CONNECTIONS / 5))" ;;
         idle-page-tls) SCHEME=https measure_idle_memory tls "$((IDLE_CONNECTIONS / 10))" "$WORK/www" /64k ;;
         idle-page-h2) SCHEME=https measure_idle_memory h2 "$((IDLE_CONNECTIONS / 10))" "$WORK/www" /64k ;;
+        idle-download) measure_stalled_memory ;;
+        idle-cpu) measure_idle_time ;;
+        commands) measure_commands ;;
         allocations) count_allocations ;;
         cluster-worth) measure_cluster_worth ;;
     esac
@@ -290,6 +320,10 @@ source "$SUPPORT/bench_proxies.sh"
 source "$SUPPORT/bench_content.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_cache.sh
 source "$SUPPORT/bench_cache.sh"
+# shellcheck source-path=SCRIPTDIR source=support/bench_features.sh
+source "$SUPPORT/bench_features.sh"
+# shellcheck source-path=SCRIPTDIR source=support/bench_operations.sh
+source "$SUPPORT/bench_operations.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_php.sh
 source "$SUPPORT/bench_php.sh"
 # shellcheck source-path=SCRIPTDIR source=support/bench_layer4.sh

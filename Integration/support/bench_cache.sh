@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The benchmark's cache hits, with Varnish as one more peer. bench.sh sources this file.
+# The benchmark's cache cases; hits have Varnish as one more peer. bench.sh sources this file.
 
 # compare_cache_hits FILE
 compare_cache_hits() {
@@ -19,6 +19,27 @@ cached_load() {
     ((fetches == 1))
 }
 
+# Every request has a new URL, and its response is stored.
+compare_cache_misses() {
+    cat >"$WORK/misses.lua" <<'LUA'
+local sent, run = 0, io.open("/proc/sys/kernel/random/uuid"):read()
+function request() sent = sent + 1; return wrk.format(nil, "/fresh/4k?" .. run .. sent) end
+LUA
+    CACHES=yes PEERS=$(peers_among haproxy nginx earlier) compare http_load / --script "$WORK/misses.lua"
+}
+
+# wrk completes no request when HAProxy 2.6 responds with 304 from its cache.
+compare_cache_revalidations() {
+    local condition
+    condition="If-Modified-Since: $(LC_ALL=C date --utc --reference "$WORK/www/4k" '+%a, %d %b %Y %T GMT')"
+    CACHES=yes PEERS=$(peers_among nginx earlier) compare revalidation_load "$condition"
+}
+
+# revalidation_load SECONDS ADDRESS HEADER
+revalidation_load() {
+    curl --silent --fail --output /dev/null "$SCHEME://$2/fresh/4k" && status_load "$1" "$2" /fresh/4k 304 GET --header "$3"
+}
+
 haproxy_cache() {
     cat <<CONF
     http-request cache-use responses
@@ -32,7 +53,7 @@ CONF
 
 # nginx caches in files, which it keeps open and sends without copying: nginx_cache DIRECTORY
 nginx_cache() {
-    echo "proxy_cache_path $1 keys_zone=responses:1m inactive=1d; proxy_cache responses;"
+    echo "proxy_cache_path $1 keys_zone=responses:16m max_size=64m inactive=1d; proxy_cache responses;"
     echo "open_file_cache max=100; sendfile on; tcp_nopush on;"
 }
 

@@ -1,14 +1,24 @@
 # shellcheck shell=bash
 # What clients of the benchmark send, and what its backends answer; bench.sh sources it, after bench_proxies.sh.
 
-# Has the proxies that can do it serve a file themselves. The folder is on a disk: a file system in memory is read in other ways.
+# Has the proxies that can do it serve files themselves. The folder is on a disk: a file system in memory is read in other ways.
+# compare_files 4k|1m|304
 compare_files() {
-    local FOLDER=$APUS_ROOT/.build-bench/files
+    local number size=4096 count=200 options=() FOLDER=$APUS_ROOT/.build-bench/files
+    if [[ $1 == 1m ]]; then size=1048576 count=16; fi
+    if [[ $1 == 304 ]]; then options=(--header "If-Modified-Since: Thu, 01 Jan 2026 00:00:00 GMT"); fi
     mkdir -p "$FOLDER"
     echo ok >"$FOLDER/tiny"
-    head --bytes 4096 /dev/urandom >"$FOLDER/4k"
-    head --bytes 1048576 /dev/urandom >"$FOLDER/1m"
-    PEERS=$(peers_among nginx earlier) compare http_load "$1"
+    for ((number = 0; number < count; number++)); do
+        head --bytes "$size" /dev/urandom >"$FOLDER/$number"
+        touch --date 2026-01-01T00:00:00Z "$FOLDER/$number"
+    done
+    cat >"$WORK/files.lua" <<LUA
+local requests, sent = {}, 0
+function init() for n = 0, $count - 1 do requests[n] = wrk.format(nil, "/" .. n) end end
+function request() sent = sent + 1; return requests[sent % $count] end
+LUA
+    PEERS=$(peers_among nginx earlier) compare http_load / --script "$WORK/files.lua" "${options[@]}"
 }
 
 compare_compression() {
@@ -34,6 +44,9 @@ prepare() {
     # Nothing says of this one that it may come again.
     BACKEND_LINES+=" location = /unnamed-text { alias $WORK/www/text; etag off; add_header Last-Modified ''; }"
     BACKEND_LINES+=" location /cached/ { alias $WORK/www/; expires 1d; access_log $WORK/fetches.log; }"
+    BACKEND_LINES+=" location /fresh/ { alias $WORK/www/; expires 1d; } location /feature/ { alias $WORK/www/; }"
+    BACKEND_LINES+=" location = /allowed { return 204; } location = /feature/sink { return 200 ok; }"
+    BACKEND_LINES+=" location = /feature/upload { dav_methods PUT; create_full_put_path on; }"
     for name in first second; do
         start_backend "$name" '' "${ON_LOAD_CORE[@]}"
         BACKENDS+=("127.0.0.1:$PORT")

@@ -56,8 +56,10 @@ CONF
     for ((route = 1; route < ROUTES; route++)); do
         echo "    use_backend app if { path_beg /api/section-$route/ }"
     done
+    if [[ -n $METRICS ]]; then echo "    http-request use-service prometheus-exporter if { path /metrics }"; fi
     if [[ -n $ACCESS_LOG ]]; then haproxy_log; fi
     if [[ -n $CACHES ]]; then haproxy_cache; fi
+    if [[ -n $FEATURE ]]; then haproxy_feature; fi
 }
 
 haproxy_production() {

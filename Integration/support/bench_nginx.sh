@@ -30,8 +30,8 @@ nginx_http() {
     if [[ -n $HTTP3 ]]; then host=host; fi
     if [[ $SCHEME == https ]]; then secure='ssl http2'; fi
     if [[ -n $GRPC ]]; then pass='grpc_pass grpc://web;'; fi
-    # As Debian's nginx.conf has it.
-    if [[ -n $FOLDER ]]; then pass="root $FOLDER; sendfile on; tcp_nopush on;"; fi
+    # As Debian's nginx.conf has it, with the cache of open files that a tuned site adds.
+    if [[ -n $FOLDER ]]; then pass="root $FOLDER; sendfile on; tcp_nopush on; open_file_cache max=1000;"; fi
     if [[ -n $ACCESS_LOG ]]; then log=$(nginx_log "$WORK/$2.access"); fi
     cat <<CONF
 http {
@@ -40,6 +40,7 @@ http {
     ${PRODUCTION:+proxy_next_upstream error http_502 http_503; proxy_next_upstream_tries 3;}
     ${CACHES:+$(nginx_cache "$WORK/$2/cache")}
     ${COMPRESSES:+gzip on; gzip_types text/plain;}
+    $NGINX_HTTP
     keepalive_requests 1000000000;
     client_body_temp_path $WORK/$2/body;
     proxy_temp_path $WORK/$2/proxy;
@@ -72,6 +73,7 @@ $(each_backend "        server ADDRESS ${PRODUCTION:+max_conns=200};")
         ${HTTP3:+listen 127.0.0.1:$1 quic reuseport; quic_gso on;}
         ${secure:+ssl_certificate $CERTIFICATE; ssl_certificate_key $CERTIFICATE; ssl_protocols TLSv1.2 TLSv1.3;}
         location / { $pass }
+        ${FEATURE:+$(nginx_feature)}
 CONF
     for ((route = 1; route < ROUTES; route++)); do
         echo "        location /api/section-$route/ { $pass }"

@@ -98,6 +98,7 @@ node: {name: $name, host: $name, threads: $WORKERS, state_directory: $WORK/$name
 ${CLUSTER:-}
 admin: {address: "unix:$WORK/$name.sock"}
 log: {level: info, access: $access}
+${METRICS:+$(apus_metrics "$name")}
 YAML
         "apus_$LAYER"
     } >"$WORK/$name.yaml"
@@ -164,8 +165,10 @@ YAML
     for ((route = 1; route < ROUTES; route++)); do
         echo "      - {match: {path_prefix: /api/section-$route}, pool: web}"
     done
+    if [[ -n $FEATURE ]]; then apus_feature_route; fi
     if [[ -n $FOLDER ]]; then echo "      - {files: $FOLDER}"; else echo "      - {pool: web}"; fi
     apus_pool "path: /health"
+    if [[ -n $FEATURE ]]; then apus_feature_pool; fi
 }
 
 # apus_pool HEALTH-CHECK
