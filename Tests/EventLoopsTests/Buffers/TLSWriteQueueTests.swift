@@ -25,22 +25,22 @@ import Testing
     }
 
     @Test func a_large_write_is_split() {
-        #expect(self.sizes(65_536) == [32_000, 32_000, 1_536])
-        #expect(self.sizes(32_000, 32_001) == [32_000, 32_000, 1])
+        #expect(self.sizes(65_536) == [32_256, 32_256, 1_024])
+        #expect(self.sizes(32_256, 32_257) == [32_256, 32_256, 1])
     }
 
     @Test func small_writes_are_coalesced() {
         #expect(self.sizes(200, 2_000, 0, 14_184, 1) == [16_384, 1])
-        #expect(self.sizes(200, 40_000) == [200, 32_000, 8_000])
+        #expect(self.sizes(200, 40_000) == [200, 32_256, 7_744])
         #expect(self.sizes() == [] && self.sizes(0) == [])
     }
 
     @Test func appends_during_a_flush_keep_their_order() {
         var queue = TLSWriteQueue()
         queue.append(ByteBuffer(string: String(repeating: "a", count: 40_000)))
-        #expect(queue.takeNextChunkToSend()?.readableBytes == 32_000)
+        #expect(queue.takeNextChunkToSend()?.readableBytes == 32_256)
         queue.append(ByteBuffer(string: "b"))
-        #expect(queue.takeNextChunkToSend().map { String(buffer: $0) } == String(repeating: "a", count: 8_000) + "b")
+        #expect(queue.takeNextChunkToSend().map { String(buffer: $0) } == String(repeating: "a", count: 7_744) + "b")
         #expect(queue.takeNextChunkToSend() == nil)
         queue.append(ByteBuffer(string: "c"))
         queue.removeAll()

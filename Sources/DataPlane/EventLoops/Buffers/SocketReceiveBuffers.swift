@@ -7,11 +7,14 @@ import NIOCore
 /// idle connections need no buffer. A buffer is tied up only while its bytes are retained.
 ///
 /// Confined to its event loop.
-final class SocketReceiveBuffers {
+package final class SocketReceiveBuffers {
     /// The maximum bytes per socket read.
     ///
-    /// Smaller reads are dominated by system call cost, and larger ones overflow the CPU cache.
-    static let maxReadBytes = 131_072
+    /// Smaller reads are dominated by system call cost, and larger ones overflow the CPU cache. A little under 128 KiB,
+    /// a read fits two of the kernel's largest TCP packets or four flushes to NIOSSL, even with added framing.
+    package static let maxReadBytes: Int = 128_000
+    /// The storage of a buffer for one read, which SwiftNIO rounds up to a power of two.
+    static let capacity: Int = 131_072
     /// The maximum size in bytes of a read that is copied to a small buffer, so that retaining it does not tie up a
     /// large one.
     private static let maxBytesCopiedToSmallBuffer = 4_096
@@ -88,7 +91,7 @@ final class SocketReceiveBuffers {
 extension ByteBuffer {
     /// The same bytes, copied if they would tie up a receive buffer that they do not half fill.
     var compacted: ByteBuffer {
-        let size: Int = SocketReceiveBuffers.maxReadBytes
+        let size: Int = SocketReceiveBuffers.capacity
         guard self.storageCapacity == size, self.readableBytes <= size / 2 else { return self }
         return self.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
     }

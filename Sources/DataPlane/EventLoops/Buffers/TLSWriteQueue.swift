@@ -6,7 +6,7 @@ import NIOCore
 /// thousand clients would occupy gigabytes.
 package struct TLSWriteQueue {
     /// The maximum bytes per flush, which fit in 32 KiB with the overhead of two TLS records.
-    package static let maxBytesPerFlush = 32_000
+    package static let maxBytesPerFlush = 32_256
 
     private var buffers: [ByteBuffer] = []
     private var nextBufferIndex = 0
