@@ -123,6 +123,18 @@ package struct OutputQueue {
         }
     }
 
+    /// Passes `count` bytes from the front of the queue, which must hold that many, to `emit` without copying them.
+    package mutating func dequeueSlices(_ count: Int, to emit: (ByteBuffer) -> Void) {
+        var left: Int = count
+        while left > 0, var first = self.firstBuffer,
+            let slice = first.readSlice(length: min(left, first.readableBytes))
+        {
+            emit(slice)
+            left -= slice.readableBytes
+            self.removeSentBytes(slice.readableBytes)
+        }
+    }
+
     /// Removes bytes that were sent.
     private mutating func removeSentBytes(_ count: Int) {
         self.byteCount -= count

@@ -5,6 +5,8 @@ import HTTPWire
 extension HTTP2Session {
     /// The callback return value that tells libnghttp2 to continue.
     private static let callbackSuccess: Int32 = 0
+    /// The payload size in bytes below which a copy is cheaper than sending a separate buffer.
+    private static let minUncopiedPayload: Int = 8_192
 
     func handleFrameHeader(_ head: nghttp2_frame_hd) -> Int32 {
         self.lastFrameType = head.type
@@ -149,11 +151,11 @@ extension HTTP2Session {
     func writeDataFrame(of stream: HTTP2Stream, frameHeader: UnsafePointer<UInt8>, payloadLength: Int) {
         self.appendOutput(UnsafeRawBufferPointer(start: frameHeader, count: Self.frameHeaderSize))
         guard payloadLength > 0 else { return }
-        let target = UnsafeMutableRawBufferPointer(
-            rebasing: self.outputBuffer[self.bytesWritten..<(self.bytesWritten + payloadLength)]
-        )
+        let payload: Range<Int> = self.bytesWritten..<(self.bytesWritten + payloadLength)
         let delegate = stream.delegate
-        delegate?.drainOutbound(into: target)
+        if payloadLength < Self.minUncopiedPayload || delegate?.handOverOutbound(for: payload) != true {
+            delegate?.drainOutbound(into: UnsafeMutableRawBufferPointer(rebasing: self.outputBuffer[payload]))
+        }
         self.bytesWritten += payloadLength
         self.enqueueEvents(stream, .writable)
         // Detect tiny flow control windows, which force a DATA frame for every few bytes.

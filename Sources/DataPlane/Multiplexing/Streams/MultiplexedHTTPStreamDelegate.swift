@@ -13,10 +13,19 @@ package protocol MultiplexedHTTPStreamDelegate: AnyObject {
     /// Must not call back into the session.
     func drainOutbound(into target: UnsafeMutableRawBufferPointer)
 
+    /// Removes the oldest pending outbound bytes, which the session's owner will send in place of `gap` in its output.
+    ///
+    /// Returns false if they have to be copied instead. Must not call back into the session.
+    func handOverOutbound(for gap: Range<Int>) -> Bool
+
     /// Handles stream events.
     ///
     /// May call into the session.
     func streamChanged(_ events: StreamEvents)
+}
+
+extension MultiplexedHTTPStreamDelegate {
+    package func handOverOutbound(for gap: Range<Int>) -> Bool { false }
 }
 
 /// The events on a stream since its delegate was last notified.

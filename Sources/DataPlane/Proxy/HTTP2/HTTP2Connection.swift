@@ -20,11 +20,11 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     /// Creates an HTTP/2 connection and sets the maximum size of its writes.
     ///
     /// With TLS, a write is limited to two records, since the TLS library keeps a buffer as large as its largest write.
-    /// Without TLS, a write fits a 64 KiB response and its frame headers.
+    /// Without TLS, a write fits one socket read and its frame headers.
     init(_ configuration: HTTP2Configuration, worker: Worker, isSecure: Bool) {
         self.session = HTTP2Session(configuration, isSecure: isSecure, bufferPool: worker.http2Buffers.headerBufferPool)
         self.session.receiveWindowBudget = worker.http2Buffers.windowBudget
-        self.maxWriteSize = isSecure ? TLSWriteQueue.maxBytesPerFlush : 4 * (16_384 + 9) + 1_024
+        self.maxWriteSize = isSecure ? TLSWriteQueue.maxBytesPerFlush : SocketReceiveBuffers.maxReadBytes + 1_024
         super.init(worker: worker)
     }
 
@@ -64,7 +64,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
             buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: self.maxWriteSize) {
                 self.session.writeOutput(into: UnsafeMutableRawBufferPointer(rebasing: $0.prefix(self.maxWriteSize)))
             }
-            if buffer.readableBytes > 0 { bytes.send(buffer) }
+            if buffer.readableBytes > 0 { self.send(buffer, to: bytes) }
             self.worker.http2Buffers.recycle(buffer)
             guard self.session.hasMoreOutput else { break }
         }
@@ -73,6 +73,31 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
         guard self.session.isTerminated, !self.didReportSessionEnd, self.transport != nil else { return }
         self.didReportSessionEnd = true
         self.sessionEnded()
+    }
+
+    /// Sends the session's output, with the payloads that were taken in place of their gaps.
+    private final func send(_ output: ByteBuffer, to transport: Connection) {
+        let buffers: HTTP2SharedBuffers = self.worker.http2Buffers
+        guard !buffers.payloads.isEmpty else { return transport.send(output) }
+        var rest: ByteBuffer = output
+        for (offset, payload) in buffers.payloads {
+            if let frames = rest.readSlice(length: offset - rest.readerIndex) { transport.enqueue(frames) }
+            transport.enqueue(payload)
+            rest.moveReaderIndex(forwardBy: payload.readableBytes)
+        }
+        buffers.payloads.removeAll(keepingCapacity: true)
+        transport.send(rest)
+    }
+
+    /// Only a socket gathers buffers; TLS would make a record of each.
+    final override func takePayload(from queue: inout OutputQueue, for gap: Range<Int>) -> Bool {
+        guard self.transport is SocketConnection else { return false }
+        var offset: Int = gap.lowerBound
+        queue.dequeueSlices(gap.count) { slice in
+            self.worker.http2Buffers.payloads.append((offset, slice))
+            offset += slice.readableBytes
+        }
+        return true
     }
 
     /// Called after frames arrive and before streams are notified, for connection-level handling.
@@ -121,6 +146,8 @@ final class HTTP2SharedBuffers {
     let headerBufferPool = HeaderBufferPool(nextRandomUInt64: { .random(in: .min ... .max) })
     /// The node-wide memory budget for HTTP/2 and HTTP/3 receive windows.
     var windowBudget: ReceiveWindowBudget?
+    /// The payloads for the gaps in the output that is being written, with their offsets.
+    var payloads: [(offset: Int, bytes: ByteBuffer)] = []
     /// The reusable output buffer, or nil while a connection is using it.
     private var outputBuffer: ByteBuffer?
 

@@ -27,6 +27,9 @@ class MultiplexedConnection: SocketEventSource {
     /// Sends as much pending output as the peer accepts.
     func flushSession() { preconditionFailure("must be overridden by a subclass") }
 
+    /// Takes a stream's bytes to send them in place of `gap` in the session's output; returns false if it cannot.
+    func takePayload(from queue: inout OutputQueue, for gap: Range<Int>) -> Bool { false }
+
     /// The number of output bytes that are backed up because the peer is not reading.
     ///
     /// It is reported as 0 while the connection is writable, since its queued bytes then hold up no stream.

@@ -118,6 +118,10 @@ class StreamConnectionAdapter: Connection, MultiplexedHTTPStreamDelegate {
         self.outboundBody.dequeueBytes(into: target)
     }
 
+    final func handOverOutbound(for gap: Range<Int>) -> Bool {
+        self.parent.takePayload(from: &self.outboundBody, for: gap)
+    }
+
     private final func outputDrained() {
         if !self.isWritable, self.outboundBody.byteCount <= Int(self.highWatermark / 2) {
             self.isWritable = true
