@@ -1,3 +1,5 @@
+import Base
+
 /// A listen address and its options, from a `bind` line in a `frontend` or `listen` section.
 struct HAProxyBind {
     /// The address in Apus syntax.
@@ -44,7 +46,7 @@ struct HAProxyBind {
     private static func parseAddresses(_ text: String) -> [(String, Int?)] {
         var text = text
         if text.hasPrefix("quic") { return [] }
-        text.replace(#/^(?:ipv|tcp|mptcp)6@\*?:(?!:)/#, with: "[::]:")
+        text.replace(compiledOnce(#/^(?:ipv|tcp|mptcp)6@\*?:(?!:)/#), with: "[::]:")
         for family in ["ipv4@", "ipv6@", "tcp4@", "tcp6@", "tcp@", "mptcp@", "mptcp4@", "mptcp6@"]
         where text.hasPrefix(family) { text.removeFirst(family.count) }
         if text.hasPrefix("/") { return [("unix:" + text, nil)] }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Parses HAProxy conditions, which combine named ACLs and anonymous ACLs in braces.
 struct HAProxyConditionParser {
@@ -99,7 +100,9 @@ struct HAProxyConditionParser {
     /// Parses one ACL test, which consists of a sample fetch, flags and patterns.
     private func parseACL(_ words: [String]) -> ConditionExpression {
         guard let first = words.first else { return .unknown("") }
-        if let variable = words.lazy.compactMap({ $0.firstMatch(of: #/\$\{env:(\w+).*?\}/#)?.output.1 }).first {
+        if let variable = words.lazy.compactMap({ $0.firstMatch(of: compiledOnce(#/\$\{env:(\w+).*?\}/#))?.output.1 })
+            .first
+        {
             diagnostics.add(
                 .notImported,
                 "$\(variable)",

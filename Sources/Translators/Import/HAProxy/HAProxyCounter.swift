@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// A test of a stick table counter, such as `sc_http_req_rate(0) gt 20`.
 struct HAProxyCounter {
@@ -27,7 +28,9 @@ struct HAProxyCounter {
 
     init?(_ acl: String) {
         let form =
-            #/(sc\d?|src|src,table)_(http_req_rate|conn_rate|conn_cur)(?:\(([^)]*)\))? (?:-m int )?(gt|ge) (\d+)/#
+            compiledOnce(
+                #/(sc\d?|src|src,table)_(http_req_rate|conn_rate|conn_cur)(?:\(([^)]*)\))? (?:-m int )?(gt|ge) (\d+)/#
+            )
         guard let parts = acl.wholeMatch(of: form)?.output, let count = Int(parts.5) else { return nil }
         var arguments: ArraySlice<String> = (parts.3 ?? "").split(separator: ",").map(String.init)[...]
         slot = parts.1 == "sc" ? arguments.popFirst() : parts.1.hasPrefix("sc") ? String(parts.1.suffix(1)) : nil

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Translates HAProxy format strings into Apus templates.
 enum HAProxyFormatTranslator {
@@ -60,7 +61,7 @@ enum HAProxyFormatTranslator {
         var parts: [Part] = []
         var rest: Substring = text.replacing("%Ts.%ms", with: "%[\(preciseTimeFetch)]")[...]
         while let match = rest.firstMatch(
-            of: #/%(?:(%)|(?:\{([^}]*)\})?(?:\[((?:[^\[\]]|\[[^\]]*\])*)\]|([a-zA-Z]+)))/#
+            of: compiledOnce(#/%(?:(%)|(?:\{([^}]*)\})?(?:\[((?:[^\[\]]|\[[^\]]*\])*)\]|([a-zA-Z]+)))/#)
         ) {
             let (_, percent, flags, fetch, alias) = match.output
             let name: String = String(fetch ?? alias ?? "")
@@ -137,7 +138,8 @@ enum HAProxyFormatTranslator {
             )
         case "ssl_c_s_dn":
             // The argument selects one attribute of the distinguished name, such as CN.
-            guard let part = fetch.argument.wholeMatch(of: #/([A-Za-z]+)(?:,1)?/#)?.output.1.uppercased() else {
+            guard let part = fetch.argument.wholeMatch(of: compiledOnce(#/([A-Za-z]+)(?:,1)?/#))?.output.1.uppercased()
+            else {
                 return nil
             }
             let expression = #"(?:^|,)\#(part)=((?:[^,\\]|\\.)+)"#
@@ -156,7 +158,7 @@ enum HAProxyFormatTranslator {
     /// Indices start at 1, and -1 is the last.
     private static func translateFieldConverter(_ fetch: HAProxySampleFetch, _ maps: HAProxyMapTranslator) -> String? {
         guard fetch.requestAttribute != .host,
-            let match = fetch.converters.last?.wholeMatch(of: #/(field|word)\((-1|\d{1,2}),(.)\)/#),
+            let match = fetch.converters.last?.wholeMatch(of: compiledOnce(#/(field|word)\((-1|\d{1,2}),(.)\)/#)),
             let number = Int(match.output.2), number != 0
         else { return nil }
         var source = fetch
@@ -196,7 +198,7 @@ enum HAProxyFormatTranslator {
         let groups = RegexCaptureGroups.count(in: expression)
         let (before, behind) = (expression.hasPrefix("^") ? "" : "^(.*?)", expression.hasSuffix("$") ? "" : "(.*)$")
         let shift = before.isEmpty ? 0 : 1
-        let target = String(words[1]).unescapedReplacement.replacing(#/\\(\d)/#) {
+        let target = String(words[1]).unescapedReplacement.replacing(compiledOnce(#/\\(\d)/#)) {
             "${\((Int($0.output.1) ?? 0) + shift)}"
         }
         let value = (shift == 1 ? "${1}" : "") + target + (behind.isEmpty ? "" : "${\(groups + shift + 1)}")
@@ -214,5 +216,5 @@ enum HAProxyFormatTranslator {
 
 extension String {
     /// An HAProxy regex replacement without the backslashes that only quote punctuation, as in `\/`.
-    var unescapedReplacement: String { replacing(#/\\([^\w\\])/#) { $0.output.1 } }
+    var unescapedReplacement: String { replacing(compiledOnce(#/\\([^\w\\])/#)) { $0.output.1 } }
 }

@@ -88,7 +88,7 @@ struct HAProxyHealthCheck {
     /// Reads the first `connect` rule of a rule set, and returns the `send` and `expect` rules of that connection.
     private mutating func readConnectRule(of ruleSet: String, in section: HAProxySection) -> [HAProxyLine] {
         func isRule(_ line: HAProxyLine) -> Bool {
-            line.words[0] == ruleSet && line.keyword.contains(#/ (connect|expect|send(?!-state))/#)
+            line.words[0] == ruleSet && line.keyword.contains(compiledOnce(#/ (connect|expect|send(?!-state))/#))
         }
         // A section's rules replace those of its defaults.
         var rules: [HAProxyLine] = (section.nonInheritedLines ?? []).filter(isRule)
@@ -205,7 +205,8 @@ struct HAProxyHealthCheck {
         if ["binary", "send-binary"].contains(format) { return ["hex": .text(text)] }
         guard ["string", "send"].contains(format) else { return nil }
         let escapes: [Substring: UInt8] = ["r": 13, "n": 10, "t": 9]
-        let bytes: [UInt8] = text.matches(of: #/\\([rnt]|x[0-9a-fA-F]{2})|./#).flatMap { match -> [UInt8] in
+        let bytes: [UInt8] = text.matches(of: compiledOnce(#/\\([rnt]|x[0-9a-fA-F]{2})|./#)).flatMap {
+            match -> [UInt8] in
             guard let escape = match.output.1 else { return Array(match.output.0.utf8) }
             return [escapes[escape] ?? UInt8(escape.dropFirst(), radix: 16) ?? 0]
         }

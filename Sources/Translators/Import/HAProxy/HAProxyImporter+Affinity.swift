@@ -59,21 +59,27 @@ extension HAProxyImporter {
     /// The servers' names for a cookie that other backends use too, or nil if they need none.
     ///
     /// HAProxy identifies a server across backends by its cookie value, and Apus by its name.
-    func namesForSharedCookie(of section: HAProxySection, _ servers: [HAProxyServer], among sections: [HAProxySection])
-        -> [String]?
-    {
-        guard let cookie = section.lastLine(withKeyword: "cookie") else { return nil }
-        let sharing: [HAProxySection] = sections.filter {
-            $0.lines.last { $0.words[0] == "cookie" }?.arguments.first == cookie.arguments.first && $0.hasServers
+    func namesForSharedCookie(of section: HAProxySection, _ servers: [HAProxyServer]) -> [String]? {
+        guard let cookie = section.lastLine(withKeyword: "cookie")?.arguments.first,
+            let namesByValue = serverNamesBySharedCookie[cookie]
+        else { return nil }
+        let names: [String] = servers.map { $0.options["cookie"].flatMap { namesByValue[$0] } ?? $0.name }
+        return Set(names).count == names.count && servers.allSatisfy { $0.line.keyword == "server" } ? names : nil
+    }
+
+    static func serverNamesBySharedCookie(in sections: [HAProxySection]) -> [String: [String: String]] {
+        var sharing: [String: [HAProxySection]] = [:]
+        for section in sections where section.hasServers {
+            guard let name = section.lines.last(where: { $0.words[0] == "cookie" })?.arguments.first else { continue }
+            sharing[name, default: []].append(section)
         }
-        let lines: [HAProxyLine] = sharing.flatMap(\.lines).filter { $0.words[0] == "server" }
-        let names: [String] = servers.map { server in
-            server.options["cookie"].flatMap { value in
-                lines.first { $0.word(after: "cookie") == value }?.arguments.first
-            } ?? server.name
+        return sharing.filter { $0.value.count > 1 }.mapValues { sections in
+            let pairs: [(String, String)] = sections.flatMap(\.lines).compactMap { line in
+                guard line.words[0] == "server", let value = line.word(after: "cookie") else { return nil }
+                return line.arguments.first.map { (value, $0) }
+            }
+            return Dictionary(pairs) { first, _ in first }
         }
-        return sharing.count > 1 && Set(names).count == names.count
-            && servers.allSatisfy { $0.line.keyword == "server" } ? names : nil
     }
 }
 

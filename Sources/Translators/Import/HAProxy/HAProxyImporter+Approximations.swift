@@ -1,10 +1,12 @@
 import ApusConfiguration
+import Base
 
 // Reports HAProxy lines whose translation is close but not exact.
 
 extension HAProxyImporter {
     /// Reports each `.if`, because its condition depends on HAProxy's build and environment.
     func reportConditionalBlocks(in file: SourceFile) {
+        guard file.text.contains(".if") else { return }
         for (index, row) in file.text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
             let words = row.split(whereSeparator: \.isWhitespace)
             guard words.first == ".if" else { continue }
@@ -137,7 +139,7 @@ extension HAProxyLine {
     fileprivate func lostProtection(in section: HAProxySection) -> String? {
         guard words.contains("if") || words.contains("unless"), isProtection else { return nil }
         for test in textWithACLDefinitions(of: section).matches(
-            of: #/\{ (path|url|base|capture\.req\.uri)(?:q|_\w{3})?[ ,](.*?)(?= [{}](?: |$)|$)/#
+            of: compiledOnce(#/\{ (path|url|base|capture\.req\.uri)(?:q|_\w{3})?[ ,](.*?)(?= [{}](?: |$)|$)/#)
         ) {
             // The importer decodes the spaces in a literal path.
             let isLiteral: Bool = test.1 == "path" && !test.0.contains("reg ")
@@ -156,7 +158,7 @@ extension HAProxyLine {
             return "Apus writes a subject as CN=a,O=b, not as /O=b/CN=a"
         }
         if text.contains(",url_dec") { return "url_dec is ignored" }
-        if text.contains("hdr("), text.contains(#/hdr\([\w-]+,-?\d/#), !text.contains("set-src") {
+        if text.contains("hdr("), text.contains(compiledOnce(#/hdr\([\w-]+,-?\d/#)), !text.contains("set-src") {
             return "Apus reads the whole header, not one occurrence"
         }
         return text.contains("ssl_ver ") ? "Apus tests only whether the client uses TLS, not the version" : nil
@@ -165,7 +167,7 @@ extension HAProxyLine {
     /// Describes how a sample fetch in this line differs from its translation.
     fileprivate func fetchCaveat(in section: HAProxySection) -> String? {
         if let difference = Self.fetchDifference(in: text) { return difference }
-        if text.contains("_sni"), text.contains(#/_sni(_end|\S*( -i)? -m end)( -i)?( \.\S+)* \w/#) {
+        if text.contains("_sni"), text.contains(compiledOnce(#/_sni(_end|\S*( -i)? -m end)( -i)?( \.\S+)* \w/#)) {
             return "in TCP mode, a suffix such as a.example matches that name and its subdomains, but not beta.example"
         }
         return words[0] == "http-request" && deniesClients && textWithACLDefinitions(of: section).contains("ssl_fc_sni")
@@ -184,12 +186,15 @@ extension HAProxyLine {
             return "'except' is ignored, so the header is set for all clients"
         }
         if isPathReplacement, !keyword.hasSuffix("path") {
-            let copiesQuery = arguments[0].contains(#/\.\*\)\$?$/#) && arguments[1].contains(#/\\\d$/#)
+            let copiesQuery =
+                arguments[0].contains(compiledOnce(#/\.\*\)\$?$/#)) && arguments[1].contains(compiledOnce(#/\\\d$/#))
             return copiesQuery && !arguments[0].contains("\\?")
                 ? nil : "Apus applies the regex only to the path, and keeps the query"
         }
         guard ["http-response", "http-after-response"].contains(words[0]) else { return nil }
-        return textWithACLDefinitions(of: section).contains(#/(\{ |%\[)(path|url|base|query|hdr|cook|req\.)/#)
+        return textWithACLDefinitions(of: section).contains(
+            compiledOnce(#/(\{ |%\[)(path|url|base|query|hdr|cook|req\.)/#)
+        )
             ? "this response rule reads request data, which is available in Apus but was not in HAProxy" : nil
     }
 }

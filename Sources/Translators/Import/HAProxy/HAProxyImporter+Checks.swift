@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports the health checks and other rules that decide which servers may get traffic.
 
@@ -105,7 +106,7 @@ extension HAProxyImporter {
         }
         // A check that only tests liveness, such as a Redis PING, cannot replace these rules.
         let exchange: [String] = ["steps", "path", "expect"].flatMap { check[$0]?.allStrings ?? [] }
-        let testsRole: Bool = exchange.contains { $0.contains(#/(?i)master|primary|leader|read-write/#) }
+        let testsRole: Bool = exchange.contains { $0.contains(compiledOnce(#/(?i)master|primary|leader|read-write/#)) }
         for line in section.allLines(withKeyword: "use-server") where line.testsServerState(in: section) {
             let advice: String = "conditions on server state are not supported: "
             if testsRole {
@@ -129,13 +130,15 @@ extension HAProxySection {
         guard listenerKind == .tcp else { return nil }
         return lines.last {
             ["stick on", "stick match"].contains($0.keyword)
-                && ($0.arguments.first ?? "").contains(#/^(dst|dst_port|[bf]e_(id|name)|always_true|(int|str)\(.*\))$/#)
+                && ($0.arguments.first ?? "").contains(
+                    compiledOnce(#/^(dst|dst_port|[bf]e_(id|name)|always_true|(int|str)\(.*\))$/#)
+                )
         }
     }
 }
 
 extension HAProxyLine {
     func testsServerState(in section: HAProxySection) -> Bool {
-        textWithACLDefinitions(of: section).contains(#/nbsrv|srv_is_up/#)
+        textWithACLDefinitions(of: section).contains(compiledOnce(#/nbsrv|srv_is_up/#))
     }
 }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports `set-src`, which takes the client IP from a header.
 
@@ -11,7 +12,9 @@ extension HAProxyImporter {
             $0.words[0].hasSuffix("-request")
         }
         if clientIPHeader(of: section) != nil,
-            !earlier.contains(where: { $0.textWithACLDefinitions(of: section).contains(#/\{ src|LOCALHOST/#) })
+            !earlier.contains(where: {
+                $0.textWithACLDefinitions(of: section).contains(compiledOnce(#/\{ src|LOCALHOST/#))
+            })
         {
             return steps
         }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports `use_backend` rules whose backend name is computed from the request.
 
@@ -12,7 +13,9 @@ extension HAProxyImporter {
         guard let name = line.arguments.first else { return [] }
         guard name.contains("%[") else { return [(.constant(true), routingSteps(toBackend: name, line))] }
         let serverName: RequestCondition.Subject = isHTTP ? .map(mapTranslator.serverNameMap) : .serverName
-        if let parts = name.wholeMatch(of: #/([^%]*)%\[(?:ssl_fc|req[._]ssl)_sni(?:,lower)?\]([^%]*)/#)?.output {
+        if let parts = name.wholeMatch(of: compiledOnce(#/([^%]*)%\[(?:ssl_fc|req[._]ssl)_sni(?:,lower)?\]([^%]*)/#))?
+            .output
+        {
             return backendSectionsByName.keys.sorted().compactMap { backend in
                 let host: Substring = backend.dropFirst(parts.1.count).dropLast(parts.2.count)
                 guard backend == "\(parts.1)\(host)\(parts.2)", !host.isEmpty else { return nil }
@@ -27,7 +30,9 @@ extension HAProxyImporter {
         }
         guard
             let match = name.wholeMatch(
-                of: #/([^%]*)%\[(.+),map(?:_(str|beg|end|dom|reg|sub|dir))?\(([^,)]+)(?:,([^)]+))?\)\]([^%]*)/#
+                of: compiledOnce(
+                    #/([^%]*)%\[(.+),map(?:_(str|beg|end|dom|reg|sub|dir))?\(([^,)]+)(?:,([^)]+))?\)\]([^%]*)/#
+                )
             )?.output,
             let subject = HAProxySampleFetch(String(match.2)).requestAttribute,
             let entries = readLines(of: String(match.4))
@@ -62,7 +67,7 @@ extension HAProxyImporter {
     private func routeSelectingPoolByMap(backendExpression: String, _ line: HAProxyLine) -> (
         ConditionExpression, [RoutingTreeNode]
     )? {
-        guard let sample = backendExpression.wholeMatch(of: #/%\[(.+)\]/#)?.output.1,
+        guard let sample = backendExpression.wholeMatch(of: compiledOnce(#/%\[(.+)\]/#))?.output.1,
             let map = mapTranslator.mapName(of: HAProxySampleFetch(String(sample))),
             let values = mapTranslator.possibleValues(ofMap: map),
             Set(values).allSatisfy({ isBackendWithoutRules(named: $0, referencedBy: line) })
@@ -83,7 +88,7 @@ extension HAProxyImporter {
         ConditionExpression, [RoutingTreeNode]
     )? {
         guard let template = HAProxyFormatTranslator.translateFormatString(backendExpression, using: mapTranslator),
-            let parts = template.wholeMatch(of: #/([^$]*)\$\{map:([^}]+)\}([^$]*)/#)?.output
+            let parts = template.wholeMatch(of: compiledOnce(#/([^$]*)\$\{map:([^}]+)\}([^$]*)/#))?.output
         else { return nil }
         let names = backendSectionsByName.keys.filter { $0.hasPrefix(parts.1) && $0.hasSuffix(parts.3) }
         guard !names.isEmpty, names.allSatisfy({ isBackendWithoutRules(named: $0, referencedBy: line) }) else {

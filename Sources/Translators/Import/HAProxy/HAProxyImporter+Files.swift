@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Finds certificates and other files as HAProxy does.
 extension HAProxyImporter {
@@ -8,7 +9,7 @@ extension HAProxyImporter {
     ///
     /// Without a base directory in the `global` section, HAProxy uses its working directory, which is unknown here.
     func resolvePath(_ path: String, baseDirectoryKeyword: String = "") -> String {
-        let path: String = path.replacing(#/\$\{env:(\w+)\}(?:-([^}$]*)\})?/#) { match -> String in
+        let path: String = path.replacing(compiledOnce(#/\$\{env:(\w+)\}(?:-([^}$]*)\})?/#)) { match -> String in
             let name: String = String(match.output.1)
             let defined: [String?] = ["setenv", "presetenv"].map {
                 globalSection.allLines(withKeyword: $0).compactMap { $0.word(after: name) }.last

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports `backend` sections, and the servers of `listen` sections, as pools.
 
@@ -60,7 +61,7 @@ extension HAProxyImporter {
         }
         readSourceAddress(section, servers, &pool)
         let serversByName: [String: [HAProxyServer]] = Dictionary(grouping: servers, by: \.name)
-        let sharedNames: [String]? = namesForSharedCookie(of: section, servers, among: sections)
+        let sharedNames: [String]? = namesForSharedCookie(of: section, servers)
         let backends: [Setting] = servers.enumerated().map { index, server in
             server.backendSetting(
                 includesName: server.line.keyword == "server" && serversByName[server.name]?.count == 1,
@@ -161,7 +162,7 @@ extension HAProxyImporter {
     func tlsSetting(of server: HAProxyServer, sni: String?) -> Setting {
         var tls = Settings()
         let name =
-            sni?.wholeMatch(of: #/str\(([^)]+)\)/#).map { String($0.output.1) }
+            sni?.wholeMatch(of: compiledOnce(#/str\(([^)]+)\)/#)).map { String($0.output.1) }
             ?? server.options["verifyhost"]
         tls["server_name"] = name.map { .text($0) }
         if name == nil, let sni, HAProxySampleFetch(sni).requestAttribute == .host || sni == "ssl_fc_sni" {

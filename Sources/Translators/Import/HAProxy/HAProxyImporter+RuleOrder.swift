@@ -1,3 +1,5 @@
+import Base
+
 // HAProxy runs rules one after the other on a changing request. An Apus route sees only the original request.
 
 extension HAProxyImporter {
@@ -83,7 +85,7 @@ extension HAProxyLine {
     /// The text of the HAProxy rule, followed by the definitions of the named ACLs that it uses.
     func textWithACLDefinitions(of section: HAProxySection) -> String {
         let names = words.drop { $0 != "if" && $0 != "unless" }.map { String($0.trimmingPrefix("!")) }
-        let acls = section.allLines(withKeyword: "acl").filter { $0.arguments.first.map(names.contains) ?? false }
+        let acls: [HAProxyLine] = names.flatMap(section.acls(named:))
         return ([text] + acls.map { "{ " + $0.arguments.dropFirst().joined(separator: " ") }).joined(separator: " ")
     }
 
@@ -91,7 +93,8 @@ extension HAProxyLine {
     func dependsOnChanges(by rules: [HAProxyLine], in section: HAProxySection) -> Bool {
         rules.compactMap(\.modifiedRequestAttribute).contains { part in
             reads(part, in: section)
-                || [.path, .uri].contains(part) && textWithACLDefinitions(of: section).contains(#/\{ (path|url|base)/#)
+                || [.path, .uri].contains(part)
+                    && textWithACLDefinitions(of: section).contains(compiledOnce(#/\{ (path|url|base)/#))
         }
     }
 
@@ -104,9 +107,9 @@ extension HAProxyLine {
         switch part {
         case .path:
             let isRewrite = modifiedRequestAttribute == .path || modifiedRequestAttribute == .uri
-            return keepsURI || text.contains(#/\{ (url(_(sub|reg|end|dir))? |pathq|path,)/#)
-                || !isRewrite && text.contains(#/%\[(path|url\W)|%h[pu]/#)
-        case .query: return keepsURI || text.contains(#/(\{ |%\[)(url|query|pathq)|%h[qu]/#)
+            return keepsURI || text.contains(compiledOnce(#/\{ (url(_(sub|reg|end|dir))? |pathq|path,)/#))
+                || !isRewrite && text.contains(compiledOnce(#/%\[(path|url\W)|%h[pu]/#))
+        case .query: return keepsURI || text.contains(compiledOnce(#/(\{ |%\[)(url|query|pathq)|%h[qu]/#))
         case .uri: return reads(.path, in: section) || reads(.query, in: section)
         case .header(let name):
             return text.contains("(\(name))") || text.contains("(\(name),")

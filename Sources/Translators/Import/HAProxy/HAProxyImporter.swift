@@ -23,12 +23,18 @@ final class HAProxyImporter {
     private(set) var errorGroupsByName: [String: [HAProxyLine]] = [:]
     /// All sections with their defaults, before variables are inlined.
     private(set) var writtenSections: [HAProxySection] = []
-    /// The lowercase text of the rules that protect or route requests, with their ACLs.
-    private(set) lazy var textOfAccessRules: String = resolvedSections.flatMap { section in
-        section.lines.filter { $0.isProtection || $0.words[0] == "use_backend" }.map {
-            $0.textWithACLDefinitions(of: section)
-        }
-    }.joined(separator: "\n").lowercased()
+    /// The lowercase first arguments, such as header names, of the fetches in rules that protect or route requests.
+    private(set) lazy var argumentsOfAccessRules: Set<String> = Set(
+        resolvedSections.flatMap { section in
+            section.lines.filter { $0.isProtection || $0.words[0] == "use_backend" }.flatMap {
+                $0.textWithACLDefinitions(of: section).lowercased().split(separator: "(").dropFirst()
+            }
+        }.map { String($0.prefix { $0 != ")" && $0 != "," }) }
+    )
+    /// For each cookie name that several backends use, the name of the first server with each cookie value.
+    private(set) lazy var serverNamesBySharedCookie: [String: [String: String]] = Self.serverNamesBySharedCookie(
+        in: resolvedSections
+    )
     /// The text of all HAProxy ACL conditions that test cookies.
     private(set) var textOfLinesTestingCookies = ""
     /// The Apus `maps` entries that are generated for HAProxy format strings and conditions.
@@ -62,7 +68,7 @@ final class HAProxyImporter {
         sections = sections.map { $0.withInferredMode(among: sections) }
         resolvedSections = sections
         textOfLinesTestingCookies = sections.flatMap(\.lines).filter {
-            $0.text.contains("cook") && $0.keyword != "cookie"
+            $0.text.contains("cook") && !["cookie", "server"].contains($0.keyword)
         }
         .map(\.text).joined(separator: "\n")
         let hasFrontends = sections.contains { $0.kind == "frontend" || $0.kind == "listen" }
@@ -93,7 +99,7 @@ final class HAProxyImporter {
         readLogFormat(sections)
         importedConfig.add(maps: mapTranslator.mapsByName)
         importedConfig.reportMatchDifferences(diagnostics, sourceProxyName: "HAProxy")
-        let headerFetch = #/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#
+        let headerFetch = compiledOnce(#/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#)
         if sections.flatMap(\.lines).contains(where: { $0.text.contains("hdr") && $0.text.contains(headerFetch) }) {
             diagnostics.addGeneral(
                 "Apus reads a custom header as one value; HAProxy's hdr() splits it into comma-separated elements."
@@ -147,16 +153,14 @@ final class HAProxyImporter {
     /// Expands the environment variables in a section's conditions, if they are set.
     private func expandingEnvironmentVariables(_ section: HAProxySection) -> HAProxySection {
         var section = section
-        for (index, line) in section.lines.enumerated() {
+        for (index, line) in section.lines.enumerated() where line.text.utf8.contains(UInt8(ascii: "$")) {
             let condition = line.words.lastIndex { $0 == "if" || $0 == "unless" }
             guard let start = line.keyword == "acl" ? 2 : condition, start < line.words.count else { continue }
-            section.lines[index].words[start...] = ArraySlice(
-                line.words[start...].map { word in
-                    word.replacing(#/\$\{env:(\w+)\}/#) {
-                        environment.environmentVariable(String($0.output.1)) ?? String($0.output.0)
-                    }
+            section.lines[index] = line.changingWords(from: start) { word in
+                word.replacing(compiledOnce(#/\$\{env:(\w+)\}/#)) {
+                    environment.environmentVariable(String($0.output.1)) ?? String($0.output.0)
                 }
-            )
+            }
         }
         return section
     }
@@ -247,7 +251,7 @@ final class HAProxyImporter {
             return
         }
         importedConfig.nameServers = servers.map { line in
-            (line.words[line.words.count - 1].replacing(#/^(udp|tcp)4?@/#, with: ""), line.origin)
+            (line.words[line.words.count - 1].replacing(compiledOnce(#/^(udp|tcp)4?@/#), with: ""), line.origin)
         }
         let valid = section.lines.last { $0.words.prefix(2) == ["hold", "valid"] }
         importedConfig.settings["resolver.interval"] = valid.flatMap {

@@ -1,20 +1,40 @@
 import ApusConfiguration
+import Base
 
 /// A line of HAProxy's configuration.
-struct HAProxyLine: Hashable {
+final class HAProxyLine: Hashable {
     /// The line's words, unquoted.
-    var words: [String]
-    var position: FilePosition
-    let receipt: DirectiveReceipt = DirectiveReceipt()
-
+    let words: [String]
+    let position: FilePosition
+    let receipt: DirectiveReceipt
     /// The keyword, which may consist of two words, such as `timeout server`.
-    var keyword: String {
-        let count = HAProxyKeywordTable.twoWordKeywordPrefixes.contains(words[0]) && words.count > 1 ? 2 : 1
-        // Keywords such as set-var(txn.x) have an argument in parentheses.
-        return words.prefix(count).joined(separator: " ").prefix { $0 != "(" }.description
-    }
+    let keyword: String
     /// The words after the keyword.
-    var arguments: [String] { Array(words.dropFirst(keyword.contains(" ") ? 2 : 1)) }
+    let arguments: [String]
+    /// The words joined by spaces, as quoted in import diagnostics.
+    let text: String
+
+    init(words: [String], position: FilePosition, receipt: DirectiveReceipt = DirectiveReceipt()) {
+        (self.words, self.position, self.receipt) = (words, position, receipt)
+        let count: Int = HAProxyKeywordTable.twoWordKeywordPrefixes.contains(words[0]) && words.count > 1 ? 2 : 1
+        // Keywords such as set-var(txn.x) have an argument in parentheses.
+        keyword = String(words.prefix(count).joined(separator: " ").prefix { $0 != "(" })
+        arguments = Array(words.dropFirst(keyword.utf8.contains(UInt8(ascii: " ")) ? 2 : 1))
+        text = words.joined(separator: " ")
+    }
+
+    static func == (one: HAProxyLine, other: HAProxyLine) -> Bool {
+        one.position == other.position && one.words == other.words
+    }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(position) }
+
+    /// Returns the line with each word from the index `start` on transformed.
+    func changingWords(from start: Int = 0, _ transform: (String) -> String) -> HAProxyLine {
+        let changed: [String] = words[..<start] + words[start...].map(transform)
+        return changed == words ? self : HAProxyLine(words: changed, position: position, receipt: receipt)
+    }
+
     /// The arguments before the condition.
     var actionArguments: [String] { Array(arguments.prefix { $0 != "if" && $0 != "unless" }) }
 
@@ -30,8 +50,6 @@ struct HAProxyLine: Hashable {
         keyword.hasPrefix("stats ") || keyword == "http-request use-service" && arguments.first == "prometheus-exporter"
     }
 
-    /// The words joined by spaces, as quoted in import diagnostics.
-    var text: String { words.joined(separator: " ") }
     /// The directive text and position, recorded on the routes that are generated from this line.
     var origin: ImportedRoute.SourceDirective { ImportedRoute.SourceDirective(directive: text, position: position) }
 
@@ -56,11 +74,20 @@ struct HAProxySection {
     /// The words that follow the section keyword on the section's first line.
     var arguments: [String]
     /// The lines inherited from `defaults`, followed by the section's own lines.
-    var lines: [HAProxyLine] = []
+    var lines: [HAProxyLine] = [] {
+        didSet { index = Index() }
+    }
     /// The lines written in the section itself, set only if ``lines`` also includes those inherited from `defaults`.
     var nonInheritedLines: [HAProxyLine]?
     var position: FilePosition
     var isDisabled: Bool = false
+    var index: Index = Index()
+
+    /// Lookup tables for ``lines``, built at their first use, since a frontend may have lines for thousands of sites.
+    final class Index {
+        fileprivate var linesByKeyword: [String: [HAProxyLine]]?
+        fileprivate var aclsByName: [String?: [HAProxyLine]]?
+    }
 
     /// A line that enables the stats page, as any `stats` setting does.
     var statsPageLine: HAProxyLine? {
@@ -84,6 +111,7 @@ struct HAProxySection {
 
     /// The section without the options that a later `no option` line disables.
     var withoutNegatedOptions: Self {
+        guard lines.contains(where: { $0.words[0] == "no" }) else { return self }
         var section = self
         section.lines = []
         for line in lines {
@@ -111,16 +139,30 @@ struct HAProxySection {
         for (name, value) in values {
             guard let value else { continue }
             for index in section.lines.indices where !changes.contains(section.lines[index].keyword) {
-                section.lines[index].words = section.lines[index].words.map { $0.replacing(name, with: value) }
+                section.lines[index] = section.lines[index].changingWords { $0.replacing(name, with: value) }
             }
         }
         return section
     }
 
-    var hasServers: Bool { lines.contains { $0.keyword == "server" || $0.keyword == "server-template" } }
+    var hasServers: Bool { linesByKeyword["server"] != nil || linesByKeyword["server-template"] != nil }
+
+    private var linesByKeyword: [String: [HAProxyLine]] {
+        let table: [String: [HAProxyLine]] = index.linesByKeyword ?? Dictionary(grouping: lines, by: \.keyword)
+        index.linesByKeyword = table
+        return table
+    }
+
+    /// The `acl` lines that define a name.
+    func acls(named name: String) -> [HAProxyLine] {
+        let table: [String?: [HAProxyLine]] =
+            index.aclsByName ?? Dictionary(grouping: allLines(withKeyword: "acl"), by: \.arguments.first)
+        index.aclsByName = table
+        return table[name] ?? []
+    }
 
     /// Consumes and returns the lines with the given keyword.
-    func allLines(withKeyword keyword: String) -> [HAProxyLine] { lines.consume { $0.keyword == keyword } }
+    func allLines(withKeyword keyword: String) -> [HAProxyLine] { linesByKeyword[keyword]?.consume { _ in true } ?? [] }
     /// The last line with the given keyword, which is consumed along with those that it overrides.
     func lastLine(withKeyword keyword: String) -> HAProxyLine? { allLines(withKeyword: keyword).last }
 
@@ -166,34 +208,37 @@ struct HAProxySection {
     /// Converts environment variables to Apus syntax.
     private static func splitWords(of line: String) -> [String] {
         var words: [String] = []
-        var word: String?
+        var word: String = ""
+        // A word in quotes may be empty.
+        var isQuoted: Bool = false
         var quote: Character?
         var isEscaped = false
         for character in line {
             if isEscaped {
                 // Keep backslashes that are regex escapes rather than HAProxy escapes.
-                word = (word ?? "") + (" #\"'\\".contains(character) ? "" : "\\") + "\(character)"
+                word += (" #\"'\\".contains(character) ? "" : "\\") + "\(character)"
                 isEscaped = false
             } else if character == "\\", quote != "'" {
                 isEscaped = true
             } else if character == quote {
                 quote = nil
             } else if quote != nil {
-                word = (word ?? "") + "\(character)"
+                word.append(character)
             } else if character == "\"" || character == "'" {
                 quote = character
-                word = word ?? ""
+                isQuoted = true
             } else if character == "#" {
                 break
             } else if character.isWhitespace {
-                if let done = word { words.append(done) }
-                word = nil
+                if isQuoted || !word.isEmpty { words.append(word) }
+                (word, isQuoted) = ("", false)
             } else {
-                word = (word ?? "") + "\(character)"
+                word.append(character)
             }
         }
-        if let word { words.append(word) }
-        let variable = #/\$\{?([A-Z_][A-Z0-9_]*)\}?/#
+        if isQuoted || !word.isEmpty { words.append(word) }
+        guard line.utf8.contains(UInt8(ascii: "$")) else { return words }
+        let variable = compiledOnce(#/\$\{?([A-Z_][A-Z0-9_]*)\}?/#)
         // Do not mistake a `$` in a password or its hash for an environment variable. HAProxy expands variables only in double quotes.
         let hasLiteralPassword = words.first == "user" && !line.prefix { $0 != "#" }.contains("\"")
         return words.map { word in

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Translates converters such as `map_beg(/etc/haproxy/paths.map)` into Apus maps.
 final class HAProxyMapTranslator {
@@ -34,7 +35,7 @@ final class HAProxyMapTranslator {
         ///
         /// Returns nil if it is not one of the `map` converters.
         init?(_ text: String) {
-            let form = #/map(?:_([a-z]+?))?(?:_(?:str|int|ip))?\(([^,)]+)(?:,([^)]*))?\)/#
+            let form = compiledOnce(#/map(?:_([a-z]+?))?(?:_(?:str|int|ip))?\(([^,)]+)(?:,([^)]*))?\)/#)
             guard let match = text.wholeMatch(of: form) else { return nil }
             method = match.output.1.map(String.init) ?? "str"
             path = String(match.output.2)

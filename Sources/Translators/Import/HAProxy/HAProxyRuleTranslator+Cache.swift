@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports `cache-use` and `cache-store`. A route caches only the requests for which HAProxy runs both.
 
@@ -128,7 +129,7 @@ extension HAProxyRuleTranslator {
         let text: String = (written.lines.first { $0.position == rule.position } ?? rule).textWithACLDefinitions(
             of: written
         )
-        return !text.contains(#/\{ (?!var\((txn|sess)\.|src |ssl_fc |method )/#)
+        return !text.contains(compiledOnce(#/\{ (?!var\((txn|sess)\.|src |ssl_fc |method )/#))
     }
 }
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports header and path rewrite rules.
 
@@ -29,11 +30,11 @@ extension HAProxyRuleTranslator {
                 return translatePathRewriteRule(line, arguments: words, when: when, isRegexReplace: true)
             }
             // Older HAProxy configurations rewrite the Host header with `reqrep` and a replacement of the form `Host: NAME`.
-            let match = words.dropFirst().first?.wholeMatch(of: #/Host: (\S+)/#)
+            let match = words.dropFirst().first?.wholeMatch(of: compiledOnce(#/Host: (\S+)/#))
             guard let host = match.map({ String($0.output.1) }) else {
                 // A regex that starts with a header name edits that header, so only report it. Any other may rewrite
                 // the path, so respond with 501.
-                guard let search = words.first, !search.contains(#/^\^?\(?[A-Za-z-]+:/#) else {
+                guard let search = words.first, !search.contains(compiledOnce(#/^\^?\(?[A-Za-z-]+:/#)) else {
                     return reportUnsupported(line)
                 }
                 return changesReturning501(
@@ -209,7 +210,8 @@ extension HAProxyRuleTranslator {
     /// The paths that a request-line regex may match, based on the literal prefix after the method.
     private static func pathCondition(forRegex pathRegex: String, ignoringCase: Bool) -> ConditionExpression {
         guard !pathRegex.contains("|"),
-            let start = pathRegex.prefixMatch(of: #/\^\([^()]*\) (\/[A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1
+            let start = pathRegex.prefixMatch(of: compiledOnce(#/\^\([^()]*\) (\/[A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#))?
+                .output.1
         else { return .constant(true) }
         return .condition(.path, [StringMatchPattern(kind: .regexSearch, text: "^\(start)", ignoresCase: ignoringCase)])
     }
@@ -232,7 +234,7 @@ extension HAProxyRuleTranslator {
     {
         guard arguments.count > 2, !when.hasUnknownCondition else { return reportUnsupported(line) }
         let name = arguments[0].lowercased()
-        let text = arguments[2...].joined(separator: " ").unescapedReplacement.replacing(#/\\(\d)/#) {
+        let text = arguments[2...].joined(separator: " ").unescapedReplacement.replacing(compiledOnce(#/\\(\d)/#)) {
             "${\($0.output.1)}"
         }
         guard let value = HAProxyFormatTranslator.translateFormatString(text, using: mapTranslator) else {
@@ -260,13 +262,16 @@ extension HAProxyRuleTranslator {
     /// Returns nil for other rules.
     private static func pathRewrite(fromReqrep arguments: [String]) -> [String]? {
         guard arguments.count == 2,
-            let parts = arguments[0].wholeMatch(of: #/\^\((?:\[\^ :?\]|\.)[*+](\) \/| \/\))([^ ]*)/#)?.output
+            let parts = arguments[0].wholeMatch(of: compiledOnce(#/\^\((?:\[\^ :?\]|\.)[*+](\) \/| \/\))([^ ]*)/#))?
+                .output
         else { return nil }
         // The regex's first group captures the method, and possibly the path's leading slash too. The replacement must
         // start by restoring both.
         let start = parts.1 == " /)" ? "\\1" : "\\1 /"
         guard arguments[1].hasPrefix(start) else { return nil }
-        let target = arguments[1].dropFirst(start.count).replacing(#/\\(\d)/#) { "\\\((Int($0.output.1) ?? 1) - 1)" }
+        let target = arguments[1].dropFirst(start.count).replacing(compiledOnce(#/\\(\d)/#)) {
+            "\\\((Int($0.output.1) ?? 1) - 1)"
+        }
         let isPath = !target.contains("\\0") && !target.contains(" ")
         return isPath ? ["^/" + parts.2.replacing("[/]", with: "/"), "/" + target] : nil
     }
@@ -289,10 +294,10 @@ extension HAProxyRuleTranslator {
             }
             change = SimplifiedPathRewrite(
                 arguments[0],
-                arguments[1].unescapedReplacement.replacing(#/\\(\d)/#) { "$\($0.output.1)" }
+                arguments[1].unescapedReplacement.replacing(compiledOnce(#/\\(\d)/#)) { "$\($0.output.1)" }
             )
         } else if let match = (arguments.first ?? "").wholeMatch(
-            of: #/%\[(?:path|url|pathq),regsub\(\^([^,()\[\].*+?|$\\]*?)\/?,([^,)\\]*)(?:,[a-z]*)?\)\]/#
+            of: compiledOnce(#/%\[(?:path|url|pathq),regsub\(\^([^,()\[\].*+?|$\\]*?)\/?,([^,)\\]*)(?:,[a-z]*)?\)\]/#)
         ) {
             let target = RouteMatchBuilder.withoutTrailingSlash(String(match.output.2))
             change = SimplifiedPathRewrite("^\(match.output.1)/(.*)$", (target == "/" ? "" : target) + "/$1")
@@ -303,7 +308,10 @@ extension HAProxyRuleTranslator {
             return translateSetPathRule(template: template, when: when, keepsQuery: line.keyword.hasSuffix("path"))
         }
         guard let change, !when.hasUnknownCondition else { return changesReturning501(for: line, when: when) }
-        let target = change.targetPath.replacing(#/\$(\d)/#) { "${\($0.output.1)}" }.replacing("$uri", with: "${path}")
+        let target = change.targetPath.replacing(compiledOnce(#/\$(\d)/#)) { "${\($0.output.1)}" }.replacing(
+            "$uri",
+            with: "${path}"
+        )
         if change.newPrefix == nil, target == "${path}" { return [] }
         let captures = RewritePathRegexAndPrefix(captureRegex: change.pathRegex, replacedPrefix: change.replacedPrefix)
         return [

@@ -47,9 +47,10 @@ extension HAProxyRuleTranslator {
     /// The steps for the section's `use_backend` rules, followed by those for its default backend.
     func backendSteps(default others: [RoutingTreeNode]) -> [RoutingTreeNode] {
         var rules: [(skippedWhen: ConditionExpression?, steps: [RoutingTreeNode])] = []
+        var skippableCount: Int = 0
         for line in section.allLines(withKeyword: "use_backend") {
             let (when, outages): (ConditionExpression, [ConditionExpression]) =
-                rules.count(where: { $0.skippedWhen != nil }) < Self.maxRulesRequiringPools
+                skippableCount < Self.maxRulesRequiringPools
                 ? splitCondition(of: line) : (conditionWithOutages(of: line), [])
             guard !when.hasUnknownCondition else {
                 // Respond with 501 rather than send these requests to the wrong backend.
@@ -67,6 +68,7 @@ extension HAProxyRuleTranslator {
                 isHTTP: section.listenerKind == .http,
                 fallbackSteps: others
             ).map { .group(.all([when, $0]), $1) }
+            if !outages.isEmpty { skippableCount += 1 }
             rules.append((outages.isEmpty ? nil : .all([when, .any(outages)]), steps))
         }
         return rules.reversed().reduce(others) { later, rule in

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 extension HAProxyRuleTranslator {
     /// The rate limit of a rule that denies clients with too many requests; nil for other rules.
@@ -14,7 +15,7 @@ extension HAProxyRuleTranslator {
         let parts = when.conjuncts
         let unknown = parts.compactMap { if case .unknown(let text) = $0 { text } else { nil } }
         let others = parts.filter { if case .unknown = $0 { false } else { true } }
-        guard !unknown.isEmpty, unknown.allSatisfy({ $0.contains(#/^(sc\d?_|src_|(src,)?table_)/#) }),
+        guard !unknown.isEmpty, unknown.allSatisfy({ $0.contains(compiledOnce(#/^(sc\d?_|src_|(src,)?table_)/#)) }),
             !ConditionExpression.all(others).hasUnknownCondition
         else {
             return nil

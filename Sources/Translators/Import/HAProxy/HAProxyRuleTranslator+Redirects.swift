@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports redirect rules.
 
@@ -32,7 +33,7 @@ extension HAProxyRuleTranslator {
         } else if let target = optionValue("location"),
             let template = HAProxyFormatTranslator.translateFormatString(target, using: mapTranslator)
         {
-            if template.starts(with: #/\$\{(header|cookie|query):[^}]*\}(?!:)/#) {
+            if template.starts(with: compiledOnce(#/\$\{(header|cookie|query):[^}]*\}(?!:)/#)) {
                 diagnostics.add(.changed, line.origin, "Apus percent-encodes this value, so it cannot be a whole URL")
             }
             route = redirectRoute(template, status)
@@ -81,7 +82,7 @@ extension HAProxyRuleTranslator {
         var route = ImportedRoute(actionSettings: Settings())
         let query = HAProxyFormatTranslator.querySuffixTemplate(mapTranslator)
         let url = target.hasSuffix(query) ? target.dropLast(query.count) : target[...]
-        let form = #/(https?):\/\/(\$\{host\}|[^\/:$?#]+)(?::(\d+))?((?:\/|\$\{path\})[^?#]*)?/#
+        let form = compiledOnce(#/(https?):\/\/(\$\{host\}|[^\/:$?#]+)(?::(\d+))?((?:\/|\$\{path\})[^?#]*)?/#)
         guard let parts = url.wholeMatch(of: form), !url.contains("${query}"), !url.contains(query) else {
             route.actionSettings["respond.status"] = .text("\(status)")
             route.actionSettings["respond.headers.location"] = .text(target)

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 // Imports response rules that depend on the status or headers.
 
@@ -50,7 +51,9 @@ extension HAProxyRuleTranslator {
             using: mapTranslator
         )
         // Apus's `response_rules` expand only environment variables, so a header value with other variables cannot be imported.
-        if ["set-header", "add-header"].contains(action), value?.contains(#/\$\{(?!env:)/#) == true { return nil }
+        if ["set-header", "add-header"].contains(action), value?.contains(compiledOnce(#/\$\{(?!env:)/#)) == true {
+            return nil
+        }
         switch action {
         case "set-status": change["status"] = Int(first).map { .text("\($0)") }
         case "del-header": change["headers.remove"] = .text(first)
@@ -59,7 +62,7 @@ extension HAProxyRuleTranslator {
         default:
             guard arguments.count > 2 else { return nil }
             let expression = StringMatchPattern(kind: .regexSearch, text: arguments[1]).regex
-            let text = arguments[2...].joined(separator: " ").unescapedReplacement.replacing(#/\\(\d)/#) {
+            let text = arguments[2...].joined(separator: " ").unescapedReplacement.replacing(compiledOnce(#/\\(\d)/#)) {
                 "${\($0.output.1)}"
             }
             guard !text.contains("%[") else { return nil }

@@ -42,8 +42,11 @@ struct HAProxyRuleTranslator {
     ///
     /// Each one doubles the number of routes.
     private static let maxConditionalRulesPerRoute = 3
-    /// The keywords whose conditions are translated elsewhere.
-    private static let keywordsWithoutSteps: Set<String> = ["acl", "use-server", "use_backend", "monitor"]
+    /// The keywords whose conditions are translated elsewhere, and the most common ones that are no rules.
+    private static let keywordsWithoutSteps: Set<String> = [
+        "acl", "use-server", "use_backend", "monitor", "mode", "balance", "server", "http-reuse", "timeout connect",
+        "timeout client", "timeout server",
+    ]
 
     /// The routing steps for the HAProxy section's rules, followed by the `laterSteps` steps with the rules' header and path
     /// changes applied.
@@ -55,7 +58,7 @@ struct HAProxyRuleTranslator {
         var allowed: [String: [ConditionExpression]] = [:]
         // Later rules match against the path as rewritten by earlier rules.
         var rewritten: ConditionalPathRewrite?
-        let lines = section.lines.inEvaluationOrder.filter { !Self.keywordsWithoutSteps.contains($0.keyword) }
+        let lines = section.lines.filter { !Self.keywordsWithoutSteps.contains($0.keyword) }.inEvaluationOrder
         let hasTooManyRewrites = lines.count(where: rewritesPathConditionally) > Self.maxConditionalRulesPerRoute
         for (index, line) in lines.enumerated() {
             let isTCP = line.keyword.hasPrefix("tcp-request")
@@ -137,7 +140,7 @@ struct HAProxyRuleTranslator {
         guard ["http-request set-header", "http-request add-header"].contains(line.keyword),
             let name = line.arguments.first?.lowercased(), name != "host"
         else { return false }
-        return importer.textOfAccessRules.contains("(\(name))") || importer.textOfAccessRules.contains("(\(name),")
+        return importer.argumentsOfAccessRules.contains(name)
     }
 
     /// Reports an untranslatable `allow` rule if a later rule of its kind now denies the clients that it exempted.
@@ -183,7 +186,8 @@ struct HAProxyRuleTranslator {
 
     /// Whether a rule rewrites the path only for requests that match a condition.
     private func rewritesPathConditionally(_ line: HAProxyLine) -> Bool {
-        guard line.keyword.contains(#/^req|-(path|uri)/#) else { return false }
+        guard line.keyword.hasPrefix("req") || ["-path", "-pathq", "-uri"].contains(where: line.keyword.hasSuffix)
+        else { return false }
         return (translateHeaderOrPathRule(line, when: conditionParser.condition(of: line)) ?? []).contains {
             $0.pathRewrite != nil && ($0.when != .constant(true) || $0.pathCondition != .constant(true))
         }

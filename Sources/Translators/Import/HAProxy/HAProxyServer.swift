@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// A backend server, parsed from an HAProxy `server` line.
 struct HAProxyServer {
@@ -33,8 +34,10 @@ struct HAProxyServer {
         where text.hasPrefix(family) { text.removeFirst(family.count) }
         if text.hasPrefix("/") { return "unix:" + text }
         if text.hasPrefix("unix@") { return "unix:" + text.dropFirst(5) }
-        text = text.replacing(#/^\$\{env:(\w+)\}/#) { "${env:\($0.output.1)|backend}" }
-        text = text.replacing(#/:\$\{env:(\w+)\}$/#) { ":${env:\($0.output.1)|8080}" }
+        if text.utf8.contains(UInt8(ascii: "$")) {
+            text = text.replacing(compiledOnce(#/^\$\{env:(\w+)\}/#)) { "${env:\($0.output.1)|backend}" }
+            text = text.replacing(compiledOnce(#/:\$\{env:(\w+)\}$/#)) { ":${env:\($0.output.1)|8080}" }
+        }
         guard let offset = portOffset(in: text) else { return NginxProxyPassTarget.address(text, defaultPort: 80) }
         let host = text.prefix { $0 != ":" || text.hasPrefix("[") || text.contains("::") }
         return "\(offset == 0 ? text : String(host))\(Self.portOffsetMarker)\(offset)"
@@ -50,7 +53,8 @@ struct HAProxyServer {
     ///
     /// Returns 0 if the address has no port, and nil if it has an absolute one.
     private static func portOffset(in text: String) -> Int? {
-        if let match = text.firstMatch(of: #/:([+-]\d+)$/#) { return Int(match.output.1) }
+        let port: Substring = text.lastIndex(of: ":").map { text[$0...].dropFirst() } ?? ""
+        if port.first == "+" || port.first == "-", let offset = Int(port) { return offset }
         let isAddress = text.hasPrefix("[") ? text.hasSuffix("]") : !text.contains(":")
         return isAddress && !text.isEmpty ? 0 : nil
     }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// The users of a `userlist`.
 struct HAProxyUserlist {
@@ -54,7 +55,7 @@ extension HAProxyRuleTranslator {
             return false
         }
         guard known.count == 1, !ConditionExpression.all(others).hasUnknownCondition,
-            let match = known[0].wholeMatch(of: #/http_auth(?:_group)?\(([^)]+)\)(.*)/#)
+            let match = known[0].wholeMatch(of: compiledOnce(#/http_auth(?:_group)?\(([^)]+)\)(.*)/#))
         else { return nil }
         let groups = match.output.2.split(separator: " ").filter { !$0.hasPrefix("-") }.map(String.init)
         guard let users = userlistsByName[String(match.output.1)]?.passwordHashes(of: groups) else { return nil }
