@@ -117,7 +117,7 @@ pools:
       - {url: "http://127.0.0.1:9000/backends", interval: 2s}
   h2: {protocol: h2, timeouts: *timeouts, backends: ["$host:8081"]}
   php:
-    fastcgi: {root: "$work/www", scripts: [/php/*.php], fallback: off}
+    fastcgi: {root: "$work/www", resolve_root: true, scripts: [/php/*.php], fallback: off}
     health_check: {type: fastcgi, interval: 1s, timeout: 30s}
     queue: {timeout: 30s}
     timeouts: *timeouts

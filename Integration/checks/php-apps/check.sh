@@ -28,12 +28,6 @@ SITE=http://127.0.0.1
 PASSWORD=a-long-test-password
 declare -A HOSTS=([a]=127.0.0.11 [b]=127.0.0.12)
 
-# Prints the first code block of a language below a heading of the manual: recipe HEADING LANGUAGE
-recipe() {
-    awk -v heading="## $1" -v fence="\`\`\`$2" '$0 == heading { found = 1 } inside && /^```/ { exit } inside { print }
-        found && $0 == fence { inside = 1 }' "$APUS_ROOT/docs/php.md"
-}
-
 # Starts a cluster with a recipe, and a proxy that sends requests to its nodes in turn: serve HEADING
 serve() {
     local node
@@ -46,7 +40,7 @@ serve() {
             echo "node: {name: $node, host: host-$node, threads: 1, state_directory: '$WORK/state-$node'}"
             echo "cluster: {address: '${HOSTS[$node]}:7946', join: ['${HOSTS[a]}:7946'], key_file: '$WORK/cluster.key'}"
             echo "admin: {address: 'unix:$WORK/$node.sock'}"
-            recipe "$1" yaml | sed "s/\[::\]:80/${HOSTS[$node]}:80/"
+            php_recipe "$1" yaml | sed "s/\[::\]:80/${HOSTS[$node]}:80/"
         } >"$WORK/$node.yaml"
         start_node "$node" "$WORK/$node.yaml"
         SERVING+=("$STARTED")
@@ -74,7 +68,7 @@ for directory in /etc/wordpress /etc/mediawiki /var/lib/wordpress /var/lib/media
 done
 for host in 10.0.1.10 10.0.1.11; do
     ip address add "$host/32" dev lo
-    PHP_SETTINGS=$(recipe 'A front controller' ini | sed "s/10.0.1.10/$host/") start_php "php-$host" "$host:9000" 20
+    PHP_SETTINGS=$(php_recipe 'A front controller' ini | sed "s/10.0.1.10/$host/") start_php "php-$host" "$host:9000" 20
 done
 (umask 077 && "$APUS" keygen >"$WORK/cluster.key")
 cat >"$WORK/front.yaml" <<YAML
