@@ -64,6 +64,8 @@ struct CertificateSyncService: Service {
     let reloader: ConfigurationReloader
     /// Keeps an update with older settings from finishing last.
     private let queue: AsyncSerialQueue = AsyncSerialQueue()
+    /// Whether the last update found no ACME settings, so that only new settings call for another.
+    private let isIdle: NIOLockedValueBox<Bool> = NIOLockedValueBox(false)
 
     init(
         _ manager: CertificateManager,
@@ -81,16 +83,19 @@ struct CertificateSyncService: Service {
             await withDiscardingTaskGroup { group in
                 // This service stops before the data plane drains, so no held handshake delays the shutdown.
                 group.addTask { await self.domains.manager.run() }
-                while await Ticker.wait(every: Self.checkInterval) { await self.update() }
+                while await Ticker.wait(every: Self.checkInterval, until: { self.hasWork }) { await self.update() }
             }
         }
         await self.manager.stop()
     }
 
+    private var hasWork: Bool { !self.isIdle.withLockedValue { $0 } || self.reloader.acmeSettings != nil }
+
     /// Returns once the listeners use the certificates that this node has for the active configuration.
     func update() async {
         _ = await self.queue.runUnlessQueueIsFull {
             let settings: ACMESettings? = self.reloader.acmeSettings
+            self.isIdle.withLockedValue { $0 = settings == nil }
             await self.manager.configure(settings)
             await self.domains.configure(settings)
         }

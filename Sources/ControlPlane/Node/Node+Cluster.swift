@@ -71,12 +71,14 @@ extension Node {
             hooks.onViewChanged = { view in
                 dataPlane.apply(view.overrides)
                 additions.apply(view.overrides)
+                overrideCleanup.update(view.overrides)
             }
         } else {
             hooks.onViewChanged = { view in
                 dataPlane.apply(view)
                 quic.updateMembers(from: view)
                 additions.apply(view.overrides)
+                overrideCleanup.update(view.overrides)
                 certificates.updateMembers(from: view)
                 rpc.updateMembers(from: view)
                 for member in view.members where member.metadata.host == host {

@@ -68,18 +68,18 @@ struct ProxyService: Service {
             }
             group.addTask { await Ticker.run(every: Self.accessLogFlushInterval) { self.proxy.accessLogs.flush() } }
             group.addTask {
-                await self.runPeriodically(Self.logWritabilityCheckInterval) {
+                await Ticker.run(every: Self.logWritabilityCheckInterval) {
                     self.proxy.accessLogs.checkOutputs()
                     NodeLog.shared.checkOutputs()
                 }
             }
-            group.addTask { await self.runPeriodically(Self.spanExportInterval) { self.proxy.exportSpans() } }
+            group.addTask { await Ticker.run(every: Self.spanExportInterval) { self.proxy.exportSpans() } }
             group.addTask { await self.runPeriodically(.seconds(1)) { await self.proxy.sweepCache() } }
             group.addTask { await self.runPeriodically(.seconds(5)) { self.proxy.sweepCredentials() } }
             group.addTask {
                 await self.runPeriodically(Self.failedRequestLogInterval) { await self.proxy.failureLogger.flush() }
             }
-            group.addTask { await self.runPeriodically(.seconds(1)) { self.proxy.pollFlagFiles() } }
+            group.addTask { await Ticker.run(every: .seconds(1)) { self.proxy.pollFlagFiles() } }
             group.addTask { await self.discovery.run { await self.reloader.applyBackendChanges() } }
             group.addTask {
                 await self.runPeriodically(Self.memoryAndConnectionCheckInterval) {

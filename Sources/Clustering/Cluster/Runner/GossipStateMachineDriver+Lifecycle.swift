@@ -53,6 +53,8 @@ extension GossipStateMachineDriver {
             (settings.ipVersions, settings.isLoopbackOnly) = (addresses.ipVersions, addresses.isLoopbackOnly)
         } else {
             (settings.maxNameLength, settings.peerDiscoveryTimeout) = (.max, .zero)
+            // A standalone node has nobody to ping.
+            (settings.probePeriod, settings.reconnectInterval) = (.seconds(3_600), .seconds(3_600))
         }
         self.machine = GossipStateMachine(
             localIdentity: self.localIdentity,

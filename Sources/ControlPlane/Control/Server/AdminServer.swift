@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 package import Logging
 package import NIOCore
 import ServiceLifecycle
@@ -81,7 +82,7 @@ package final class AdminServer: Service {
             for server in servers { group.addTask { try await server.run() } }
             await writeOwnerTokens()
             let restorer: Task<Void, Never> = Task {
-                while (try? await Task.sleep(for: Self.tokenCheckInterval)) != nil { await writeOwnerTokens() }
+                while await Ticker.wait(every: Self.tokenCheckInterval) { await writeOwnerTokens() }
             }
             defer {
                 restorer.cancel()

@@ -7,8 +7,11 @@ import Systemd
 struct FileBackedFlag {
     let directory: String
     let name: String
+    let path: String
 
-    var path: String { "\(self.directory)/\(self.name)" }
+    init(directory: String, name: String) {
+        (self.directory, self.name, self.path) = (directory, name, "\(directory)/\(name)")
+    }
 
     var exists: Bool { access(self.path, F_OK) == 0 }
 

@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Base
 import Control
+import Glibc
 import Gossip
 import Logging
 import NIOConcurrencyHelpers
@@ -10,6 +11,8 @@ import Synchronization
 ///
 /// A host drain is recorded as a marker file in the state directory, which all instances poll.
 final class NodeDrainController: Sendable {
+    private static let pollMicroseconds: UInt32 = 100_000
+
     private struct State {
         var isInstanceDrained = false
         var hostDrainedAt: ContinuousClock.Instant?
@@ -20,8 +23,10 @@ final class NodeDrainController: Sendable {
     private let logger: Logger
     private let problems: StateFileProblems
     private let state = NIOLockedValueBox(State())
-    private let isRefreshing = Atomic(false)
-    /// Serializes the blocking file operations.
+    private let isWatching: Synchronization.Atomic<Bool> = Atomic(false)
+    /// Keeps an outdated state of the marker from being applied last.
+    private let markerLock: NIOLock = NIOLock()
+    /// Serializes the commands' blocking file operations.
     private let queue: BlockingQueue = BlockingQueue(maxThreads: 1)
 
     /// Reads the host's drain marker file, so that an instance that starts on a drained host never reports ready.
@@ -64,21 +69,29 @@ final class NodeDrainController: Sendable {
         self.problems.record(nil, for: marker.path)
     }
 
-    /// Rereads the host's drain marker file, which another instance may have changed, without blocking on the disk.
-    func refreshHostDrain() {
-        guard !self.isRefreshing.exchange(true, ordering: .relaxed) else { return }
-        self.queue.run {
-            self.readHostDrainMarker()
-        } completion: { _ in
-            self.isRefreshing.store(false, ordering: .relaxed)
+    /// Starts polling the marker file, which another instance may change, unless that has been done.
+    ///
+    /// The thread keeps its own time: it may block on the disk, and waking it for each poll would double the cost.
+    func watchHostDrain() {
+        guard !self.isWatching.exchange(true, ordering: .relaxed) else { return }
+        let error: CInt = DetachedThread.start {
+            while self.isWatching.load(ordering: .relaxed) {
+                self.readHostDrainMarker()
+                usleep(Self.pollMicroseconds)
+            }
         }
+        if error != 0 { self.stopWatching() }
     }
 
+    func stopWatching() { self.isWatching.store(false, ordering: .relaxed) }
+
     private func readHostDrainMarker() {
+        self.markerLock.lock()
+        defer { self.markerLock.unlock() }
         let isDrained = self.hostDrainMarker.exists
         guard isDrained != (self.hostDrainedAt != nil) else { return }
         self.update { $0.hostDrainedAt = isDrained ? .now : nil }
-        // The marker is read just after a tick, so the change would otherwise wait for almost a whole one.
+        // The change would otherwise also wait for the next tick.
         Ticker.pollNow()
         self.logger.notice(
             isDrained ? "the host is drained; to undo this, run 'apus node undrain --host'" : "the host is undrained"

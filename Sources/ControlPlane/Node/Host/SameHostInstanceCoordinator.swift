@@ -29,6 +29,7 @@ final class SameHostInstanceCoordinator: Sendable {
     private let readiness: NodeReadiness
     /// The inherited sockets other than the health socket, which listeners may or may not use.
     private let trafficSockets: [InheritedSocket]
+    private let hasInheritedSockets: Bool
     private let instanceFlags: InterprocessStatusFlags
     private let clientActivity = NIOLockedValueBox(Activity())
     private let probeRateTracker = NIOLockedValueBox(ReadinessProbeRateTracker())
@@ -38,6 +39,7 @@ final class SameHostInstanceCoordinator: Sendable {
         self.drainController = NodeDrainController(part, readiness: readiness)
         let healthName: String? = part.configuration.healthEndpoint?.systemdSocketName
         self.trafficSockets = sockets.filter { $0.name != healthName }
+        self.hasInheritedSockets = !sockets.isEmpty
         self.instanceFlags = InterprocessStatusFlags(on: sockets)
         self.instanceFlags.set(.inUse, to: true)
     }
@@ -50,11 +52,12 @@ final class SameHostInstanceCoordinator: Sendable {
             await self.updateActivity(drainNotice: drainNotice())
             self.syncInstanceFlags()
         } while await Ticker.wait(every: Self.updateInterval, until: { self.pollHostDrain() })
+        self.drainController.stopWatching()
     }
 
     /// Returns whether the host is drained; if it is not, this completes the periodic update.
     private func pollHostDrain() -> Bool {
-        self.drainController.refreshHostDrain()
+        self.drainController.watchHostDrain()
         guard self.drainController.hostDrainedAt == nil else { return true }
         self.clientActivity.withLockedValue { $0 = Activity() }
         self.syncInstanceFlags()
@@ -84,6 +87,7 @@ final class SameHostInstanceCoordinator: Sendable {
     /// Publishes this instance's state flags, such as readiness, and passes those of the host's other instances to the
     /// data plane.
     func syncInstanceFlags() {
+        guard self.hasInheritedSockets else { return }
         // The lock keeps concurrent callers from publishing an outdated state.
         self.clientActivity.withLockedValue { activity in
             let isHostDrained = self.drainController.hostDrainedAt != nil

@@ -16,6 +16,7 @@ final class OverrideSweeper: Service {
     private let logger: Logger
     private let staleOverrideTracker = Mutex(StaleBackendOverrideTracker())
     private let cluster = Mutex<ClusterService?>(nil)
+    private let overrides: Mutex<[BackendOverride]> = Mutex([])
 
     init(discovery: Discovery, logger: Logger) {
         self.discovery = discovery
@@ -25,6 +26,9 @@ final class OverrideSweeper: Service {
     /// Sets the cluster service that stores the overrides.
     func setCluster(_ cluster: ClusterService) { self.cluster.withLock { $0 = cluster } }
 
+    /// Records the active overrides whenever they change.
+    func update(_ overrides: [BackendOverride]) { self.overrides.withLock { $0 = overrides } }
+
     /// Records which backends another cluster member still lists in its load report, so that their overrides are kept.
     func recordReportedBackends(in report: LoadReport, at now: Duration) {
         self.staleOverrideTracker.withLock { $0.recordReportedBackends(report.backendCounts, at: now) }
@@ -32,13 +36,19 @@ final class OverrideSweeper: Service {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while await Ticker.wait(every: Self.cleanupInterval) { await self.removeStaleOverrides() }
+            while await Ticker.wait(every: Self.cleanupInterval, until: { self.hasWork }) {
+                await self.removeStaleOverrides()
+            }
         }
+    }
+
+    private var hasWork: Bool {
+        self.overrides.withLock { !$0.isEmpty } || self.staleOverrideTracker.withLock { $0.hasMissingBackends }
     }
 
     private func removeStaleOverrides() async {
         guard let cluster = self.cluster.withLock({ $0 }) else { return }
-        let gone = self.missingBackends(of: await cluster.overrides())
+        let gone = self.missingBackends(of: self.overrides.withLock { $0 })
         let now = Duration.nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds))
         for subject in self.staleOverrideTracker.withLock({ $0.updateAndFindStale(missingBackends: gone, at: now) }) {
             guard await cluster.setOverride(subject, value: nil) else { continue }

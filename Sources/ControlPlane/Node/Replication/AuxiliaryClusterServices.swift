@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Cluster
 import Control
 import Proxy
@@ -19,7 +20,9 @@ struct AuxiliaryClusterServices: Sendable {
     private let startupSyncBarrier: StartupStateSyncBarrier
     private let rolloutService: RolloutService
     private let comparer: ConfigurationComparer
-    private let drainAndRebalancingServices: [any Service]
+    private let drainService: ClientConnectionDrainService
+    /// The services that have no work without other members.
+    private let memberServices: [any Service]
 
     init(_ part: Node.ClusterContext, _ parts: NodeComponents, lists: AddressListDownloader) {
         let (proxy, reloader) = (parts.proxy, parts.reloader)
@@ -33,9 +36,9 @@ struct AuxiliaryClusterServices: Sendable {
         )
         self.comparer = ConfigurationComparer(rpc: part.rpc, parts, rollouts: self.rolloutService)
         (self.rpc, self.proxy, self.purges) = (part.rpc, proxy, parts.purges)
-        self.drainAndRebalancingServices = [
-            ClientConnectionDrainService(components: parts), ConnectionRebalancingService(part, parts),
-        ]
+        self.drainService = ClientConnectionDrainService(components: parts)
+        self.memberServices =
+            part.configuration.cluster == nil ? [] : [self.comparer, ConnectionRebalancingService(part, parts)]
         self.requestInspection = RequestInspectionService(of: proxy, rpc: part.rpc)
         self.oidcSessions = OIDCSessionService(proxy.oidcSessions, part)
         self.singleActive = SingleActiveService(part, parts)
@@ -67,8 +70,7 @@ struct AuxiliaryClusterServices: Sendable {
 
     var services: [any Service] {
         [self.banService, self.requestInspection, self.oidcSessions, self.startupSyncBarrier, self.rolloutService]
-            + [self.singleActive, self.stickyKeys, self.domains, self.purges, self.comparer]
-            + self.drainAndRebalancingServices
+            + [self.singleActive, self.stickyKeys, self.domains, self.purges, self.drainService] + self.memberServices
     }
 
     func shutDown() { self.rpc.shutDown() }

@@ -126,12 +126,13 @@ final class SharedTableReplicator: Sendable {
     }
 
     private func pullChanges() async {
+        while await self.waitUntilPullIsDue() { await self.replica.pullChangesFromNextPeer() }
+    }
+
+    private func waitUntilPullIsDue() async -> Bool {
+        guard self.environment.peerNames.isEmpty else { return (try? await Task.sleep(for: Self.syncInterval)) != nil }
         // Poll more often while no other member is known, so that the table is synced soon after one appears.
-        while (try? await Task.sleep(for: self.environment.peerNames.isEmpty ? .milliseconds(500) : Self.syncInterval))
-            != nil
-        {
-            await self.replica.pullChangesFromNextPeer()
-        }
+        return await Ticker.wait(every: .milliseconds(500)) { !self.environment.peerNames.isEmpty }
     }
 
     // MARK: Persistence
@@ -145,7 +146,7 @@ final class SharedTableReplicator: Sendable {
     private func scheduleSaves() async {
         let store = self.replica.persister
         var (intervals, hasGarbage) = (0, false)
-        while (try? await Task.sleep(for: Self.syncInterval)) != nil {
+        while await Ticker.wait(every: Self.syncInterval) {
             intervals += 1
             if self.replica.removeExpired() { hasGarbage = true }
             if intervals.isMultiple(of: Self.syncIntervalsPerCompactionCheck), !store.table.isDurable {

@@ -9,7 +9,7 @@ struct StateFileRetryService: Service {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while (try? await Task.sleep(for: Self.interval)) != nil { await self.problems.retry() }
+            while await Ticker.wait(every: Self.interval) { await self.problems.retry() }
         }
     }
 }

@@ -73,6 +73,7 @@ final class SpanExporter: Sendable {
     /// Starts a background export unless one is running.
     func exportPending() {
         let isFree = self.state.withLockedValue { state in
+            guard state.collector != nil else { return false }
             defer { state.isSending = true }
             return !state.isSending
         }

@@ -6,7 +6,8 @@ import Synchronization
 /// Each `Task.sleep` wakes threads about four times. Here one thread wakes per tick, and resumes only tasks with work.
 package enum Ticker {
     /// The time between ticks.
-    package static let resolution: Duration = .milliseconds(100)
+    package static let resolution: Duration = .microseconds(Self.tickMicroseconds)
+    private static let tickMicroseconds: Int = 100_000
 
     final class Waiter: Sendable {
         let ticksPerPoll: Int
@@ -70,7 +71,13 @@ package enum Ticker {
         for waiter in self.state.withLock({ $0.waiters }) where waiter.ticksPerPoll == 1 { waiter.poll() }
     }
 
-    private static func ticks(in duration: Duration) -> Int { Int(duration.attoseconds / self.resolution.attoseconds) }
+    private static func ticks(in duration: Duration) -> Int { self.microseconds(in: duration) / self.tickMicroseconds }
+
+    /// Avoids the 128-bit arithmetic of `Duration`, which is a large part of an idle tick.
+    private static func microseconds(in duration: Duration) -> Int {
+        let (seconds, attoseconds): (Int64, Int64) = duration.components
+        return Int(seconds * 1_000_000 + attoseconds / 1_000_000_000_000)
+    }
 
     /// Returns false if the thread cannot be started.
     private static func add(_ waiter: Waiter) -> Bool {
@@ -85,8 +92,8 @@ package enum Ticker {
         let start: ContinuousClock.Instant = .now
         var last: Int = 0
         while true {
-            let rest: Duration = self.resolution * (last + 1) - (.now - start)
-            if rest > .zero { usleep(UInt32(rest / .microseconds(1)) + 1) }
+            let rest: Int = self.tickMicroseconds * (last + 1) - self.microseconds(in: .now - start)
+            if rest > 0 { usleep(UInt32(rest) + 1) }
             let tick: Int = self.ticks(in: .now - start)
             let waiters: [Waiter] = self.state.withLock { state in
                 state.hasThread = !state.waiters.isEmpty
