@@ -96,13 +96,13 @@ package struct BackendReport: Sendable, Equatable {
     }
 
     /// The requests in flight on this node and in the whole cluster.
-    package struct InFlightCounts: Sendable, Equatable, Codable {
+    package struct InFlightCounts: Sendable, Equatable {
         package var local = 0
         package var cluster = 0
 
-        private enum CodingKeys: String, CodingKey { case local, cluster }
+        package init() {}
 
-        package init(local: Int = 0, cluster: Int = 0) {
+        package init(local: Int, cluster: Int = 0) {
             self.local = local
             self.cluster = cluster
         }

@@ -1,10 +1,9 @@
 import ApusConfiguration
 import Base
-import Control
-import FoundationEssentials
 import TestTraits
 import Testing
 
+@testable import Control
 @testable import Harness
 @testable import Node
 
@@ -113,7 +112,7 @@ import Testing
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
             let text = try await node.adminAsOwner(path).text
-            let body = try JSONDecoder().decode(Body.self, from: Data(text.utf8))
+            let body = try JSONDocumentCodec.decode(Body.self, from: Array(text.utf8))
             if isWanted(body) { return body }
             if ContinuousClock.now > deadline { throw WireError.hang("waiting for \(path): \(text)") }
         }

@@ -1,5 +1,3 @@
-import FoundationEssentials
-
 /// Encodes canonical JSON, with sorted keys and a trailing line feed, and decodes JSON.
 enum JSONDocumentCodec {
     static func encode(_ value: some Encodable) throws -> [UInt8] {
@@ -8,10 +6,6 @@ enum JSONDocumentCodec {
 
     /// Decodes a value, or throws `DecodingError`.
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws -> Value {
-        let decoder = JSONDecoder()
-        if let key = JSONFieldCoder.includesTrafficStatsKey, type is any TrafficStatsDocument.Type {
-            decoder.userInfo[key] = true
-        }
-        return try decoder.decode(type, from: Data(bytes))
+        try Value(from: JSONReader(bytes, includesTrafficStats: type is any TrafficStatsDocument.Type))
     }
 }

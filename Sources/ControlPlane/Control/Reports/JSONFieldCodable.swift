@@ -8,8 +8,11 @@ package protocol JSONFieldCodable: Codable {
 
 extension JSONFieldCodable {
     package init(from decoder: any Decoder) throws {
+        guard let reader = decoder as? JSONReader else {
+            throw JSONReader.error("a JSONFieldCodable must be decoded with JSONDocumentCodec")
+        }
         self.init()
-        var json = try JSONFieldCoder(decoder)
+        var json = try JSONFieldCoder(reader)
         try encodeOrDecodeFields(&json)
     }
 
@@ -32,31 +35,26 @@ protocol TrafficStatsDocument {}
 
 /// Encodes or decodes the fields of one JSON object.
 package struct JSONFieldCoder {
-    struct Key: CodingKey {
-        let stringValue: String
-        var intValue: Int? { nil }
-
-        init(stringValue: String) { self.stringValue = stringValue }
-        init?(intValue: Int) { nil }
-    }
-
-    static let includesTrafficStatsKey = CodingUserInfoKey(rawValue: "traffic")
-
     /// Whether pools and backends are coded with traffic rates instead of counters, and nil values are omitted.
     let includesTrafficStats: Bool
-    private let decodingContainer: KeyedDecodingContainer<Key>?
+    private var input: JSONObjectReader?
     /// The writer and the object's nesting depth, when encoding.
     private var output: (writer: JSONWriter, depth: Int)?
 
-    fileprivate init(_ decoder: any Decoder) throws {
-        includesTrafficStats = Self.includesTrafficStatsKey.map { decoder.userInfo[$0] != nil } ?? false
-        decodingContainer = try decoder.container(keyedBy: Key.self)
+    fileprivate init(_ reader: JSONReader) throws {
+        includesTrafficStats = reader.includesTrafficStats
+        input = try JSONObjectReader(reader)
     }
 
     fileprivate init(_ writer: JSONWriter) {
         includesTrafficStats = writer.includesTrafficStats
-        decodingContainer = nil
         output = (writer, writer.beginObject())
+    }
+
+    /// Returns nil if the field is missing or null.
+    private func read<Value: Decodable>(_ name: String) throws -> Value? {
+        guard let value = input?[name], !value.decodeNil() else { return nil }
+        return try Value(from: value)
     }
 
     private func write(_ name: String, _ value: some Encodable) throws {
@@ -66,7 +64,7 @@ package struct JSONFieldCoder {
 
     /// Encodes or decodes a required JSON field.
     mutating func field<Value: Codable>(_ name: String, _ value: inout Value) throws {
-        if let decodingContainer { value = try decodingContainer.decode(Value.self, forKey: Key(stringValue: name)) }
+        if let input { value = try Value(from: input.requiredValue(name)) }
         try write(name, value)
     }
 
@@ -81,23 +79,19 @@ package struct JSONFieldCoder {
     mutating func fieldWithDefault<Value: Codable>(_ name: String, _ value: inout Value, ifMissing defaultValue: Value)
         throws
     {
-        if let decodingContainer {
-            value = try decodingContainer.decodeIfPresent(Value.self, forKey: Key(stringValue: name)) ?? defaultValue
-        }
+        if input != nil { value = try read(name) ?? defaultValue }
         try write(name, value)
     }
 
     /// Encodes or decodes an optional JSON field that is null when nil, so scripts can rely on the key.
     mutating func nullableField<Value: Codable>(_ name: String, _ value: inout Value?) throws {
         try optionalField(name, &value)
-        if value == nil { try write(name, value) }
+        if value == nil, let output { output.writer.encodeNil(for: name, depth: output.depth) }
     }
 
     /// Encodes or decodes an optional JSON field that is omitted when nil.
     mutating func optionalField<Value: Codable>(_ name: String, _ value: inout Value?) throws {
-        if let decodingContainer {
-            value = try decodingContainer.decodeIfPresent(Value.self, forKey: Key(stringValue: name))
-        }
+        if input != nil { value = try read(name) }
         if let value { try write(name, value) }
     }
 }

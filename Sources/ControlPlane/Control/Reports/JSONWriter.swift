@@ -34,6 +34,8 @@ final class JSONWriter: Encoder {
         try encode(value)
     }
 
+    func encodeNil(for key: String, depth: Int) { beginMember(key, depth: depth).encodeNil() }
+
     func container<Key>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
         KeyedEncodingContainer(JSONObjectWriter(writer: self, depth: beginObject()))
     }
@@ -45,8 +47,8 @@ final class JSONWriter: Encoder {
 
     func singleValueContainer() -> any SingleValueEncodingContainer { self }
 
-    fileprivate func beginMember(_ key: some CodingKey, depth: Int) -> JSONWriter {
-        buffer.beginMember(key.stringValue, depth: depth)
+    fileprivate func beginMember(_ key: String, depth: Int) -> JSONWriter {
+        buffer.beginMember(key, depth: depth)
         return self
     }
 
@@ -87,21 +89,21 @@ private struct JSONObjectWriter<Key: CodingKey>: KeyedEncodingContainerProtocol 
     let depth: Int
     var codingPath: [any CodingKey] { [] }
 
-    func encodeNil(forKey key: Key) { writer.beginMember(key, depth: depth).encodeNil() }
+    func encodeNil(forKey key: Key) { writer.encodeNil(for: key.stringValue, depth: depth) }
     func encode(_ value: some Encodable, forKey key: Key) throws {
         try writer.encode(value, for: key.stringValue, depth: depth)
     }
 
     func nestedContainer<Inner>(keyedBy type: Inner.Type, forKey key: Key) -> KeyedEncodingContainer<Inner> {
-        writer.beginMember(key, depth: depth).container(keyedBy: type)
+        writer.beginMember(key.stringValue, depth: depth).container(keyedBy: type)
     }
 
     func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {
-        writer.beginMember(key, depth: depth).unkeyedContainer()
+        writer.beginMember(key.stringValue, depth: depth).unkeyedContainer()
     }
 
-    func superEncoder() -> any Encoder { writer.beginMember(JSONFieldCoder.Key(stringValue: "super"), depth: depth) }
-    func superEncoder(forKey key: Key) -> any Encoder { writer.beginMember(key, depth: depth) }
+    func superEncoder() -> any Encoder { writer.beginMember("super", depth: depth) }
+    func superEncoder(forKey key: Key) -> any Encoder { writer.beginMember(key.stringValue, depth: depth) }
 }
 
 private struct JSONArrayWriter: UnkeyedEncodingContainer {

@@ -124,6 +124,13 @@ extension BackendReport {
     }
 }
 
+extension BackendReport.InFlightCounts: JSONFieldCodable {
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("local", &local)
+        try json.field("cluster", &cluster)
+    }
+}
+
 extension BackendReport.ActiveOverride: JSONFieldCodable {
     package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
         try json.field("origin", &originNode)
