@@ -139,7 +139,7 @@ struct ComparableSettingsBuilder {
             }
             let isPublic: Bool = Self.isPublic(text, keys: keys)
             if !isPublic { isConfidential = true }
-            if text.contains("://"), text.contains(where: { $0 == "@" || $0 == "?" }) {
+            if text.containsURL, text.contains(where: { $0 == "@" || $0 == "?" }) {
                 return Self.withoutCredentials(url: text)
             }
             let types: [ValueType] = type?.alternatives ?? (isPublic ? [.boolean, .timeout] : [])
@@ -164,7 +164,7 @@ struct ComparableSettingsBuilder {
         // Members exchange the paths of routes in their statistics anyway.
         let isRoutePath: Bool = keys.count == 5 && keys[3] == "match" && keys[4].hasPrefix("path")
         if isRoutePath { return true }
-        return !SecretTracker.mayHoldSecret(keys) && !text.contains("://")
+        return !SecretTracker.mayHoldSecret(keys) && !text.containsURL
             && !keys.dropFirst(2).contains(where: privateKeys.contains)
     }
 

@@ -65,7 +65,8 @@ struct ConfigurationSection {
 
     /// The value of a key; nil when the section has no such key.
     func field(_ key: String) -> ConfigurationValue? {
-        var value = field.entry(legacyKeysByCurrentName[key] ?? key)
+        guard let legacyKey = legacyKeysByCurrentName[key] else { return field.entry(key) }
+        var value = field.entry(legacyKey)
         value?.schemaPath = field.schemaPath(of: key)
         return value
     }

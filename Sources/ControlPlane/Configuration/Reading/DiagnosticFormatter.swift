@@ -1,3 +1,5 @@
+import Base
+
 /// Formats configuration text for error messages, on one line and truncated.
 package enum DiagnosticFormatter {
     /// The maximum number of characters of a configuration value that an error message quotes.
@@ -9,6 +11,8 @@ package enum DiagnosticFormatter {
 
     /// Returns the text for an error message, without line breaks or control characters, and truncated if it is long.
     package static func sanitized(_ text: String) -> String {
+        // The path of every key is built in advance, whether or not it has an error.
+        if text.utf8.count <= maxDisplayLength, TextSanitizer.isPrintableASCII(text) { return text }
         var displayText = ""
         for scalar in text.unicodeScalars.prefix(maxDisplayLength) {
             switch scalar.properties.generalCategory {

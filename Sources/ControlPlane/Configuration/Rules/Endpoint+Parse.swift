@@ -17,7 +17,7 @@ extension Endpoint {
             throw AddressParseError(remedy: "\(peers) cannot use Unix sockets; write an IP address and a port")
         } else if text.hasPrefix("unix:") {
             self = .unix(try Self.validatedUnixPath(String(text.dropFirst(5))))
-        } else if text.contains("://") {
+        } else if text.containsURL {
             throw AddressParseError(remedy: "remove the URL scheme and path")
         } else if text.hasPrefix("/") {
             throw AddressParseError(remedy: "write unix:PATH for a Unix socket")
@@ -36,12 +36,7 @@ extension Endpoint {
     var canonicalAddressKey: String? {
         switch self {
         case .ip(_, port: 0): nil
-        case .ip(let text, let port):
-            if let literal = ScopedIPAddress(text) {
-                "\(literal.bytes)%\(literal.zoneID):\(port)"
-            } else {
-                "\(text):\(port)"
-            }
+        case .ip: canonical.text
         case .host(let name, let port): "\(name.lowercased()):\(port)"
         case .unix(let path): path
         }

@@ -33,7 +33,7 @@ extension Route.Host {
             guard text.hasSuffix("]") else { return fail("leave the port out; requests match on any port") }
             return ScopedIPAddress(v6: text.dropFirst().dropLast()) == nil ? fail("invalid IPv6 address") : .exact(text)
         }
-        if text.contains("://") { return fail("remove the URL scheme and path") }
+        if text.containsURL { return fail("remove the URL scheme and path") }
         if text.contains(":") { return fail("leave the port out; requests match on any port") }
         if text == "*" { return fail("omit 'host' to match every host") }
         if text.hasSuffix(".") { return fail("remove the trailing dot") }

@@ -3,35 +3,40 @@
 /// These are surrogate escapes, characters that YAML forbids or treats as line breaks, tabs, and a line break before a
 /// colon.
 struct JSONToYAMLPreprocessor {
-    private var remainingInput: Substring.UnicodeScalarView
-    /// Not a `UnicodeScalarView`, whose `+=` copies all of its contents.
-    private var output: String = ""
+    /// The document, in valid UTF-8.
+    private let input: [UInt8]
+    private var position: Int = 0
+    private var output: [UInt8] = []
 
     /// Returns equivalent YAML, or nil if the text contains anything but JSON tokens.
     static func convertToYAML(_ json: String) -> String? {
         let first = json.unicodeScalars.first { $0 > " " }
         guard first == "[" || first == "{" else { return nil }
-        var adapter = Self(remainingInput: json[...].unicodeScalars)
-        return adapter.copyTokens() ? adapter.output : nil
+        var adapter = Self(json)
+        return adapter.copyTokens() ? String(decoding: adapter.output, as: UTF8.self) : nil
     }
 
+    private init(_ json: String) { self.input = Array(json.utf8) }
+
     private mutating func copyTokens() -> Bool {
-        var whitespace: String = ""
+        var whitespace: [UInt8] = []
         var previous: Unicode.Scalar = "["
-        while let scalar = self.remainingInput.popFirst() {
-            if " \t\r\n".unicodeScalars.contains(scalar) {
-                whitespace.unicodeScalars.append(scalar == "\t" ? " " : scalar)
+        while let scalar = self.takeScalar() {
+            if scalar == " " || scalar == "\t" || scalar == "\r" || scalar == "\n" {
+                whitespace.append(UInt8(ascii: scalar == "\t" ? " " : scalar))
                 continue
             }
-            if scalar != ":" || previous != "\"" {
+            if !whitespace.isEmpty, scalar != ":" || previous != "\"" {
                 self.output += whitespace
-                whitespace.removeAll()
+                whitespace.removeAll(keepingCapacity: true)
             }
-            self.output.unicodeScalars.append(scalar)
-            if scalar == "\"" {
-                guard "[{,:".unicodeScalars.contains(previous), self.copyString() else { return false }
-            } else if !"[]{},:0123456789+-.Etruefalsenull".unicodeScalars.contains(scalar) {
-                return false
+            self.append(scalar)
+            switch scalar {
+            case "\"":
+                guard previous == "[" || previous == "{" || previous == "," || previous == ":", self.copyString()
+                else { return false }
+            case "[", "]", "{", "}", ",", ":", "0"..."9": break
+            default: if !"+-.Etruefalsenull".unicodeScalars.contains(scalar) { return false }
             }
             previous = scalar
         }
@@ -43,15 +48,13 @@ struct JSONToYAMLPreprocessor {
     private mutating func copyString() -> Bool {
         while true {
             if self.copySurrogateEscapeIfPresent() { continue }
-            guard let scalar = self.remainingInput.popFirst(), scalar >= " " else { return false }
+            guard let scalar = self.takeScalar(), scalar >= " " else { return false }
             switch scalar.value {
             case 0x7F...0x9F, 0x2028, 0x2029, 0xFFFE, 0xFFFF: self.appendEscape(forCodePoint: scalar.value)
-            default: self.output.unicodeScalars.append(scalar)
+            default: self.append(scalar)
             }
             if scalar == "\"" { return true }
-            if scalar == "\\", let escaped = self.remainingInput.popFirst() {
-                self.output.unicodeScalars.append(escaped)
-            }
+            if scalar == "\\", let escaped = self.takeScalar() { self.append(escaped) }
         }
     }
 
@@ -67,15 +70,31 @@ struct JSONToYAMLPreprocessor {
     }
 
     private mutating func consumeUnicodeEscape(in range: ClosedRange<UInt32>) -> UInt32? {
-        guard self.remainingInput.starts(with: "\\u".unicodeScalars),
-            let value = UInt32(Substring(self.remainingInput.dropFirst(2).prefix(4)), radix: 16), range.contains(value)
+        let start: Int = self.position
+        guard start + 6 <= self.input.count, self.input[start] == UInt8(ascii: "\\"),
+            self.input[start + 1] == UInt8(ascii: "u"),
+            let value = UInt32(String(decoding: self.input[(start + 2)..<(start + 6)], as: UTF8.self), radix: 16),
+            range.contains(value)
         else { return nil }
-        self.remainingInput = self.remainingInput.dropFirst(6)
+        self.position += 6
         return value
+    }
+
+    private mutating func takeScalar() -> Unicode.Scalar? {
+        guard self.position < self.input.count else { return nil }
+        let first: UInt8 = self.input[self.position]
+        let range: Range<Int> = self.position..<(self.position + max(1, (~first).leadingZeroBitCount))
+        self.position = range.upperBound
+        if first < 0x80 { return Unicode.Scalar(first) }
+        return String(decoding: self.input[range], as: UTF8.self).unicodeScalars.first
+    }
+
+    private mutating func append(_ scalar: Unicode.Scalar) {
+        if scalar.isASCII { self.output.append(UInt8(ascii: scalar)) } else { self.output += scalar.utf8 }
     }
 
     private mutating func appendEscape(forCodePoint value: UInt32) {
         let digits = String(value, radix: 16)
-        self.output += "\\U\(String(repeating: "0", count: 8 - digits.count))\(digits)"
+        self.output += "\\U\(String(repeating: "0", count: 8 - digits.count))\(digits)".utf8
     }
 }

@@ -77,9 +77,15 @@ struct SecretTracker {
         // A scalar in place of a map's entries is the path of a file.
         if keys.first == "maps" { return keys.count > 3 || keys.last == "default" || keys.last == "key" }
         let hasName: Bool = keys.first == "listeners" || keys.first == "pools"
-        let words: [Substring] = keys.dropFirst(hasName ? 2 : 0).flatMap { $0.split(separator: "_") }
-        let isNamed: Bool = keys.dropFirst(hasName ? 2 : 0).dropLast().contains {
-            $0.split(separator: "_").contains(where: namedSections.contains)
+        var (words, isNamed): ([Substring], Bool) = ([], false)
+        for key in keys.dropFirst(hasName ? 2 : 0) {
+            isNamed = isNamed || words.contains(where: namedSections.contains)
+            // This runs for every value, and splitting by characters is slow.
+            if key.utf8.contains(UInt8(ascii: "_")) {
+                words += key.split(separator: "_")
+            } else if !key.isEmpty {
+                words.append(key[...])
+            }
         }
         return isNamed || words.contains(where: secretWords.contains) && words.last.map(publicWords.contains) != true
     }
