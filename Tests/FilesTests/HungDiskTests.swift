@@ -27,7 +27,7 @@ import Testing
             }
         }
         let reloaded = StaticFileServer(Route.Files(directory: site.path))
-        #expect(throws: StaticFileError.tooManyOpen) { try reloaded.response(lookup, mayBlock: false) }
+        #expect(throws: StaticFileError.tooManyOpen) { try reloaded.response(lookup, cache: OpenFileCache()) }
         await runJob(on: StaticFileServer(Route.Files(directory: site.path + "-other")).diskQueue)
         #expect(write(ends[1], "x", 1) == 1)
         for await _ in finished.prefix(BlockingQueue.maxUnfinishedJobs) {}
@@ -38,11 +38,11 @@ import Testing
     @Test("event loops open no files on an unknown or remote file system")
     func remoteFileSystem() throws {
         let server = StaticFileServer(Route.Files(directory: site.path))
-        #expect(throws: StaticFileError.wouldBlock) { try server.response(lookup, mayBlock: false) }
-        _ = try server.response(lookup, mayBlock: true)
+        #expect(throws: StaticFileError.wouldBlock) { try server.response(lookup, cache: OpenFileCache()) }
+        _ = try server.response(lookup, cache: nil)
         #expect(server.fileSystem.isKnownToBeLocal)
         let nfs: UInt32 = 0x6969
         server.fileSystem.record(fileSystemType: nfs)
-        #expect(throws: StaticFileError.wouldBlock) { try server.response(lookup, mayBlock: false) }
+        #expect(throws: StaticFileError.wouldBlock) { try server.response(lookup, cache: OpenFileCache()) }
     }
 }

@@ -148,5 +148,10 @@ struct StaticDirectoryValidationTests {
         let problems = StaticFileServer.documentRootProblems(of: site.path)
         #expect(problems.map(\.isWarning) == [true])
         #expect("\(problems)".contains("\(site.path)/docs/storage: symbolic link not followed"))
+        let library = TestSite(["a.js": "a"])
+        defer { withExtendedLifetime(library) {} }
+        symlink(library.path, "\(site.path)/library")
+        #expect(StaticFileServer.documentRootProblems(of: site.path).count == 2)
+        #expect(StaticFileServer.documentRootProblems(of: site.path, links: [library.path]) == problems)
     }
 }

@@ -85,7 +85,7 @@ final class TestSite {
             Array((headers["\(name)"] ?? "").utf8)
         }
         return Result { () throws(StaticFileError) in
-            try StaticFileServer(files).response(request, mayBlock: true).response
+            try StaticFileServer(files).response(request, cache: nil).response
         }
     }
 }

@@ -2,83 +2,66 @@ import Base
 import CLinux
 import Glibc
 
-/// The reason a static file cannot be served.
-package enum StaticFileError: Error, Equatable {
-    /// No servable file exists at this path.
-    case missing
-    /// The served directory itself does not exist.
-    case directoryMissing
-    /// The path contains a symbolic link that is absolute, leaves the directory or forms a loop.
-    case linkNotFollowed
-    /// The name is that of a script's source, whether or not the file exists.
-    case scriptSource
-    /// The operation needs disk I/O and the caller must not block.
-    case wouldBlock
-    /// Permission denied.
-    case forbidden
-    /// The limit on open files or queued lookups has been reached.
-    case tooManyOpen
-    /// Another system error, with its errno.
-    case failed(CInt)
-}
+/// An open directory, which file lookups cannot escape; its descriptor is closed with the last reference.
+final class DirectoryHandle {
+    private static let directoryFlags: CInt = CLINUX_PLACE | O_DIRECTORY | O_CLOEXEC
 
-/// An open document root, which file lookups cannot escape.
-struct DirectoryHandle: ~Copyable {
     let descriptor: CInt
 
-    /// Opens the directory.
-    ///
-    /// This is done per request, because many sites deploy by switching a symlink.
-    init(_ path: String, mayBlock: Bool) throws(StaticFileError) {
-        self.descriptor = try Self.open(
-            Array(path.utf8),
-            in: AT_FDCWD,
-            CLINUX_PLACE | O_DIRECTORY | O_CLOEXEC,
-            resolveFlags: 0,
-            mayBlock: mayBlock
-        )
+    init(_ absolutePath: [UInt8], mayBlock: Bool) throws(StaticFileError) {
+        self.descriptor = try Self.open(absolutePath, in: AT_FDCWD, Self.directoryFlags, 0, mayBlock: mayBlock)
+    }
+
+    /// Opens a subdirectory on the same mount, without blocking.
+    init(_ path: [UInt8], below parent: DirectoryHandle) throws(StaticFileError) {
+        self.descriptor = try parent.open(path, Self.directoryFlags, CLINUX_SAME_MOUNT, mayBlock: false)
     }
 
     deinit { close(self.descriptor) }
 
-    /// Opens a path beneath the directory.
-    func open(_ path: [UInt8], _ flags: CInt, mayBlock: Bool) throws(StaticFileError) -> CInt {
-        try Self.open(path, in: self.descriptor, flags, resolveFlags: CLINUX_BENEATH, mayBlock: mayBlock)
+    /// Opens a path beneath the directory; `restrictions` are further resolve flags of openat2(2).
+    func open(_ path: [UInt8], _ flags: CInt, _ restrictions: CInt = 0, mayBlock: Bool) throws(StaticFileError) -> CInt
+    {
+        try Self.open(path, in: self.descriptor, flags, CLINUX_BENEATH | restrictions, mayBlock: mayBlock)
     }
 
-    /// Opens a path beneath the directory without entering another mount, whose disk might hang; blocks.
-    func openOnSameMount(_ path: String, _ flags: CInt) throws(StaticFileError) -> CInt {
-        try Self.open(
-            Array(path.utf8),
-            in: self.descriptor,
-            flags,
-            resolveFlags: CLINUX_BENEATH | CLINUX_SAME_MOUNT,
-            mayBlock: true
-        )
+    /// Returns the number of the directory's device, without contacting a file server.
+    func device() throws(StaticFileError) -> UInt64 {
+        var status: clinux_file = clinux_file()
+        guard clinux_file_status(self.descriptor, "", CLINUX_CACHED_STATUS, 0, &status) == 0 else {
+            throw .failed(errno)
+        }
+        return status.device
     }
 
-    private static func open(
-        _ path: [UInt8],
-        in directory: CInt,
-        _ flags: CInt,
-        resolveFlags: CInt,
-        mayBlock: Bool
-    ) throws(StaticFileError) -> CInt {
+    /// Returns the absolute path, free of symlinks, to which a relative one leads; it may lie outside the directory.
+    ///
+    /// Unlike realpath(3), this can avoid blocking.
+    func realPath(of path: [UInt8], mayBlock: Bool) throws(StaticFileError) -> [UInt8] {
+        let flags: CInt = CLINUX_PLACE | O_CLOEXEC
+        let target: CInt = try Self.open(path, in: self.descriptor, flags, CLINUX_NO_MAGIC_LINKS, mayBlock: mayBlock)
+        defer { close(target) }
+        var text: [UInt8] = Array(repeating: 0, count: Int(PATH_MAX))
+        let count: Int = readlink("/proc/self/fd/\(target)", &text, text.count)
+        guard count >= 0 else { throw .failed(errno) }
+        text.removeLast(text.count - count)
+        return text
+    }
+
+    private static func open(_ path: [UInt8], in directory: CInt, _ flags: CInt, _ resolveFlags: CInt, mayBlock: Bool)
+        throws(StaticFileError) -> CInt
+    {
         var opening = clinux_opening(
             flags: UInt64(flags),
             mode: 0,
             resolve: UInt64(mayBlock ? resolveFlags : resolveFlags | CLINUX_CACHED)
         )
+        let size: UInt = UInt(MemoryLayout<clinux_opening>.size)
         while true {
-            let descriptor = (path + [0]).withUnsafeBufferPointer { text in
-                text.withMemoryRebound(to: CChar.self) {
-                    clinux_open_file(
-                        Int(CLINUX_OPEN_FILE),
-                        Int(directory),
-                        $0.baseAddress,
-                        &opening,
-                        UInt(MemoryLayout<clinux_opening>.size)
-                    )
+            let descriptor: Int = withUnsafeTemporaryAllocation(of: UInt8.self, capacity: path.count + 1) { text in
+                text[text.initialize(fromContentsOf: path)] = 0
+                return text.withMemoryRebound(to: CChar.self) {
+                    clinux_open_file(Int(CLINUX_OPEN_FILE), Int(directory), $0.baseAddress, &opening, size)
                 }
             }
             guard descriptor < DescriptorBudget.ceiling(for: .traffic) else {

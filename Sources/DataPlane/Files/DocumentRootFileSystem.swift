@@ -13,14 +13,34 @@ final class DocumentRootFileSystem: Sendable {
         0x7461_636F,
     ]
 
+    /// The directory's absolute path.
+    let path: [UInt8]
     let queue: BlockingQueue
     private let hasSeenLocalFileSystem = Atomic(false)
+    /// The device on which the directory was when its file system was last detected.
+    private let device: Atomic<UInt64> = Atomic(0)
     private let hasSeenNetworkFileSystem = Atomic(false)
 
-    init(directory: String) { self.queue = .shared(for: directory) }
+    init(directory: String) { (self.path, self.queue) = (Array(directory.utf8), .shared(for: directory)) }
 
     var isNetworkFileSystem: Bool { self.hasSeenNetworkFileSystem.load(ordering: .relaxed) }
     var isKnownToBeLocal: Bool { self.hasSeenLocalFileSystem.load(ordering: .relaxed) && !self.isNetworkFileSystem }
+
+    /// Opens the directory, which is done anew for requests because many sites deploy by switching a symlink.
+    func open(mayBlock: Bool) throws(StaticFileError) -> DirectoryHandle {
+        guard mayBlock || self.isKnownToBeLocal else { throw .wouldBlock }
+        let directory: DirectoryHandle = try DirectoryHandle(self.path, mayBlock: mayBlock)
+        let device: UInt64 = try directory.device()
+        if mayBlock {
+            self.detectFileSystemType(directory.descriptor)
+            self.device.store(device, ordering: .releasing)
+        }
+        // A new mount or a switched symlink may lead to a file server.
+        guard mayBlock || device == self.device.load(ordering: .acquiring) && self.isKnownToBeLocal else {
+            throw .wouldBlock
+        }
+        return directory
+    }
 
     /// Records the file system type of an open file or directory; blocks.
     func detectFileSystemType(_ descriptor: CInt) {

@@ -1,4 +1,3 @@
-import Base
 import HTTPWire
 
 /// The response to a static file request.
@@ -40,36 +39,37 @@ struct FileResponseHead {
 
     /// The status line and headers, without the final empty line.
     func serialized(for outcome: Preconditions.Outcome) -> [UInt8] {
-        let status = Self.status(of: outcome)
         var head: [UInt8] = []
         head.reserveCapacity(320)
-        head += "HTTP/1.1 \(status) \(ReasonPhrase.forStatus(status))\r\n".utf8
+        head.appendStatusLine(Self.status(of: outcome))
         switch outcome {
         case .whole: self.appendContentHeaders(length: self.metadata.size, in: &head)
         case .partial(let part):
             self.appendContentHeaders(length: part.count, in: &head)
-            head += "Content-Range: bytes \(part.lowerBound)-\(part.upperBound - 1)/\(self.metadata.size)\r\n".utf8
+            head.append(literal: "Content-Range: bytes ")
+            head.append(text: String(part.lowerBound))
+            head.append(literal: "-")
+            head.append(text: String(part.upperBound - 1))
+            head.append(literal: "/")
+            head.append(text: String(self.metadata.size))
+            head.append(literal: "\r\n")
         case .notModified: break
-        case .preconditionFailed: head += "Content-Length: 0\r\n".utf8
-        case .rangeNotSatisfiable: head += "Content-Length: 0\r\nContent-Range: bytes */\(self.metadata.size)\r\n".utf8
+        case .preconditionFailed: head.append(literal: "Content-Length: 0\r\n")
+        case .rangeNotSatisfiable:
+            head.append(text: "Content-Length: 0\r\nContent-Range: bytes */\(self.metadata.size)\r\n")
         }
-        if let time = self.metadata.modificationTime {
-            head += "Last-Modified: ".utf8
-            // `Last-Modified` must not be in the future (RFC 9110 section 8.8.2.1).
-            head += WallClock.httpDate(unixSeconds: min(time, Int(WallClock.unixSeconds))).utf8
-            head += "\r\n".utf8
+        if self.metadata.modificationTime != nil {
+            self.metadata.lastModified.withUnsafeBytes { head.appendHeader("Last-Modified", $0) }
         }
-        head += "ETag: ".utf8
-        head += self.metadata.etag
-        head += "\r\nAccept-Ranges: bytes\r\n".utf8
-        if self.variesByAcceptEncoding { head += "Vary: Accept-Encoding\r\n".utf8 }
+        self.metadata.etag.withUnsafeBytes { head.appendHeader("ETag", $0) }
+        head.append(literal: "Accept-Ranges: bytes\r\n")
+        if self.variesByAcceptEncoding { head.append(literal: "Vary: Accept-Encoding\r\n") }
         return head
     }
 
     private func appendContentHeaders(length: Int, in head: inout [UInt8]) {
-        head += "Content-Type: ".utf8
-        head += self.contentType
-        head += "\r\nContent-Length: \(length)\r\n".utf8
-        if let coding = self.coding { head += "Content-Encoding: \(coding.name)\r\n".utf8 }
+        self.contentType.withUnsafeBytes { head.appendHeader("Content-Type", $0) }
+        head.appendHeader("Content-Length", text: String(length))
+        if let coding = self.coding { head.appendHeader("Content-Encoding", text: "\(coding.name)") }
     }
 }

@@ -73,10 +73,10 @@ struct MediaTypeTable {
         "application/dash+xml": "mpd",
     ]
 
-    private static let defaultsByExtension: [String: String] = {
-        var typesByExtension: [String: String] = [:]
+    private static let defaultsByExtension: [[UInt8]: [UInt8]] = {
+        var typesByExtension: [[UInt8]: [UInt8]] = [:]
         for (type, extensions) in defaultExtensionsByType {
-            for name in extensions.split(separator: " ") { typesByExtension[String(name)] = type }
+            for name in extensions.split(separator: " ") { typesByExtension[Array(name.utf8)] = Array(type.utf8) }
         }
         return typesByExtension
     }()
@@ -85,8 +85,9 @@ struct MediaTypeTable {
 
     /// Combines the default types with additional ones, keyed by lowercase extension.
     init(adding additional: [String: String]) {
-        let all = Self.defaultsByExtension.merging(additional) { $1 }
-        self.typesByExtension = Dictionary(uniqueKeysWithValues: all.map { (Array($0.key.utf8), Array($0.value.utf8)) })
+        self.typesByExtension = Self.defaultsByExtension.merging(
+            additional.map { (Array($0.key.utf8), Array($0.value.utf8)) }
+        ) { $1 }
     }
 
     /// The fallback type, which browsers download instead of displaying.

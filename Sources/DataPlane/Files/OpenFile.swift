@@ -19,9 +19,10 @@ package final class OpenFile: Sendable {
     /// Whether the file is on a network or FUSE file system, where even a read of cached data may block.
     package var isOnNetworkFileSystem: Bool { self.fileSystem.isNetworkFileSystem }
 
-    private static let openFileCount = Atomic<Int>(0)
+    /// The number of open files, apart from those in an ``OpenFileCache``.
+    static let openFileCount = Atomic<Int>(0)
     /// The limit on open files, which reserves the remaining descriptors for connections.
-    private static let maxOpenFiles: Int = {
+    static let maxOpenFiles: Int = {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return 128 }
         return max(16, Int(clamping: limit.rlim_max) / 8)
@@ -31,17 +32,22 @@ package final class OpenFile: Sendable {
     ///
     /// - Parameters:
     ///   - path: A relative path, which cannot escape the directory even through symlinks.
+    ///   - followsLinks: Whether the path may contain symlinks.
     ///   - directory: The root directory.
     ///   - disk: The storage of the root directory.
     ///   - mayBlock: Whether blocking disk I/O is allowed.
     /// - Throws: If the file is missing or cannot be opened.
-    init?(_ path: [UInt8], below directory: borrowing DirectoryHandle, on disk: DocumentRootFileSystem, mayBlock: Bool)
-        throws(StaticFileError)
-    {
+    init?(
+        _ path: [UInt8],
+        followsLinks: Bool = true,
+        below directory: DirectoryHandle,
+        on disk: DocumentRootFileSystem,
+        mayBlock: Bool
+    ) throws(StaticFileError) {
         guard Self.openFileCount.load(ordering: .relaxed) < Self.maxOpenFiles else { throw .tooManyOpen }
         // Without O_NONBLOCK, opening a FIFO would block until it has a writer.
         let flags = O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK
-        self.descriptor = try directory.open(path, flags, mayBlock: mayBlock)
+        self.descriptor = try directory.open(path, flags, followsLinks ? 0 : CLINUX_NO_LINKS, mayBlock: mayBlock)
         var status = stat()
         guard fstat(self.descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
             close(self.descriptor)
@@ -53,8 +59,10 @@ package final class OpenFile: Sendable {
     }
 
     deinit {
+        // Closing a deleted file frees its blocks, which waits for the disk.
+        var status: stat = stat()
         let isQueued: Bool =
-            self.fileSystem.isNetworkFileSystem
+            (self.fileSystem.isNetworkFileSystem || fstat(self.descriptor, &status) == 0 && status.st_nlink == 0)
             && self.fileSystem.queue.submit { [descriptor] in OpenFile.closeAndDecrementOpenCount(descriptor) }
         if !isQueued { Self.closeAndDecrementOpenCount(self.descriptor) }
     }
@@ -62,6 +70,16 @@ package final class OpenFile: Sendable {
     private static func closeAndDecrementOpenCount(_ descriptor: CInt) {
         close(descriptor)
         Self.openFileCount.subtract(1, ordering: .relaxed)
+    }
+
+    /// Whether `status` describes this file, unchanged since it was opened.
+    func isUnchanged(_ status: stat) -> Bool {
+        let old: stat = self.fileStatus
+        // The permissions may change within one tick of the clock that sets the times.
+        return (status.st_dev, status.st_ino, status.st_size) == (old.st_dev, old.st_ino, old.st_size)
+            && (status.st_mtim.tv_sec, status.st_ctim.tv_sec) == (old.st_mtim.tv_sec, old.st_ctim.tv_sec)
+            && status.st_ctim.tv_nsec == old.st_ctim.tv_nsec
+            && (status.st_mode, status.st_uid, status.st_gid) == (old.st_mode, old.st_uid, old.st_gid)
     }
 
     package enum ReadResult: Equatable {

@@ -3,7 +3,9 @@ package import HTTPWire
 /// A static file request, copied so that it can outlive the request buffer.
 package struct StaticFileLookup: Sendable {
     /// The normalized path, after the route's rewrite.
-    package let path: [UInt8]
+    package var path: [UInt8]
+    /// The media type to send instead of the one for the file's name.
+    package var contentType: [UInt8]?
     /// Whether the method is HEAD.
     package let isHeadRequest: Bool
     /// Whether the route may compress the response, in which case even small files must be streamed.
@@ -15,9 +17,7 @@ package struct StaticFileLookup: Sendable {
     /// The conditional and range headers, if any.
     let preconditions: Preconditions?
     /// Whether this is an unconditional request for the whole, untransformed file.
-    package var isUnconditionalFullGet: Bool {
-        !self.isHeadRequest && !self.mustStreamBody && self.preconditions == nil
-    }
+    var isPlainGet: Bool { !self.isHeadRequest && !self.mustStreamBody && self.preconditions == nil }
 
     /// Whether the client's HTTP version has the chunked encoding that compression needs.
     package var supportsChunkedEncoding = true

@@ -1,3 +1,4 @@
+import Base
 import HTTPWire
 
 /// A static file's size, ETag and modification time, which do not depend on the node that serves it.
@@ -8,12 +9,19 @@ struct StaticFileMetadata {
     let size: Int
     /// The modification time in Unix seconds; nil if it is a placeholder, as set by reproducible builds.
     let modificationTime: Int?
+    /// The value of `Last-Modified`, which must not be in the future (RFC 9110 section 8.8.2.1); empty without a time.
+    let lastModified: [UInt8]
+    /// Whether the modification time is in the future, so that ``lastModified`` is soon outdated.
+    let isFromFuture: Bool
     var etag: [UInt8]
 
     /// Creates validators with an ETag in nginx's format, which stays valid after a migration from nginx.
     init(size: Int, modificationTime: Int, coding: ContentCoding? = nil) {
         self.size = size
         self.modificationTime = modificationTime
+        let now: Int = Int(WallClock.unixSeconds)
+        self.lastModified = Array(WallClock.httpDate(unixSeconds: min(modificationTime, now)).utf8)
+        self.isFromFuture = modificationTime > now
         // Precompressed variants may have the same time and size, but need distinct ETags (RFC 9110 section 8.8.3.3).
         let suffix = coding?.fileSuffix ?? ""
         self.etag = Array("\"\(String(modificationTime, radix: 16))-\(String(size, radix: 16))\(suffix)\"".utf8)
@@ -21,7 +29,7 @@ struct StaticFileMetadata {
 
     private init(size: Int, digest: String) {
         self.size = size
-        self.modificationTime = nil
+        (self.modificationTime, self.lastModified, self.isFromFuture) = (nil, [], false)
         self.etag = Array("\"\(digest)-\(String(size, radix: 16))\"".utf8)
     }
 

@@ -8,10 +8,12 @@ extension StaticFileServer {
     private static let systemdProtectHomePaths = ["/home", "/root", "/run/user"]
     /// The maximum number of entries below a document root that validation scans for unusable symbolic links.
     private static let maxEntriesScannedForSymlinks = 2_000
+    private static let maxReportedSymlinks: Int = 10
 
     /// Validates a configured directory and returns its problems, if any.
     ///
-    /// A missing directory is only a warning, because it may be mounted later.
+    /// A missing directory is only a warning, because it may be mounted later. Without `links`, symbolic links
+    /// are not checked.
     package static func documentRootProblems(of path: String, links: [String]? = []) -> [ReferencedFileDiagnostic] {
         let isInHome = self.systemdProtectHomePaths.contains { path == $0 || path.hasPrefix("\($0)/") }
         let homeNote = isInHome ? "; under systemd, also set ProtectHome=read-only" : ""
@@ -33,21 +35,26 @@ extension StaticFileServer {
         // systemd's ProtectHome may hide a home directory from the service, even if `apus check` can read it as the
         // service user.
         let isService = geteuid() != getuid()
-        guard isService, isInHome else { return links == nil ? [] : self.symlinkProblems(in: path) }
+        guard isService, isInHome else {
+            return links.map { self.symlinkProblems(in: path, links: LinkedDirectories($0)) } ?? []
+        }
         let remedy = "move it, for example to /srv, or set ProtectHome=read-only with systemctl edit apus@.service"
         return [
             ReferencedFileDiagnostic("\(path): hidden from the service by its systemd unit; \(remedy)", isWarning: true)
         ]
     }
 
-    /// Reports the first symbolic link that requests cannot follow.
-    private static func symlinkProblems(in root: String) -> [ReferencedFileDiagnostic] {
-        guard let directory = try? DirectoryHandle(root, mayBlock: true) else { return [] }
+    /// Reports the first symbolic links that requests cannot follow.
+    private static func symlinkProblems(in root: String, links: LinkedDirectories) -> [ReferencedFileDiagnostic] {
+        guard let directory = try? DirectoryHandle(Array(root.utf8), mayBlock: true) else { return [] }
         var (paths, index) = (["."], 0)
-        while index < paths.count {
+        var problems: [ReferencedFileDiagnostic] = []
+        while index < paths.count, problems.count < self.maxReportedSymlinks {
             let path = paths[index]
             index += 1
-            guard let entry = try? directory.openOnSameMount(path, CLINUX_PLACE | O_NOFOLLOW | O_CLOEXEC) else {
+            // Another mount's disk might hang.
+            let flags: CInt = CLINUX_PLACE | O_NOFOLLOW | O_CLOEXEC
+            guard let entry = try? directory.open(Array(path.utf8), flags, CLINUX_SAME_MOUNT, mayBlock: true) else {
                 continue
             }
             defer { close(entry) }
@@ -59,18 +66,25 @@ extension StaticFileServer {
                 }
                 paths += names.prefix(self.maxEntriesScannedForSymlinks - paths.count).map { "\(path)/\($0)" }
             }
-            guard status.st_mode & S_IFMT == S_IFLNK else { continue }
-            do throws(StaticFileError) {
-                close(try directory.open(Array(path.utf8), CLINUX_PLACE | O_CLOEXEC, mayBlock: true))
-            } catch {
-                guard error == .linkNotFollowed else { continue }
-                let remedy = "use a relative link inside the directory, or serve the target from another route"
-                let link = root + TextSanitizer.sanitize(String(path.dropFirst()))
-                return [
-                    ReferencedFileDiagnostic("\(link): \(Self.symlinkNotFollowedMessage); \(remedy)", isWarning: true)
-                ]
+            guard status.st_mode & S_IFMT == S_IFLNK, !self.follows(Array(path.utf8), in: directory, links: links)
+            else {
+                continue
             }
+            let remedy = "use a relative link inside the directory, or list the target's directory in files.links"
+            let link = root + TextSanitizer.sanitize(String(path.dropFirst()))
+            problems.append(
+                ReferencedFileDiagnostic("\(link): \(Self.symlinkNotFollowedMessage); \(remedy)", isWarning: true)
+            )
         }
-        return []
+        return problems
+    }
+
+    private static func follows(_ link: [UInt8], in directory: DirectoryHandle, links: LinkedDirectories) -> Bool {
+        do throws(StaticFileError) {
+            close(try directory.open(link, CLINUX_PLACE | O_CLOEXEC, mayBlock: true))
+            return true
+        } catch {
+            return error != .linkNotFollowed || links.admits(link, in: directory)
+        }
     }
 }

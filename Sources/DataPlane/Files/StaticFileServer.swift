@@ -4,7 +4,7 @@ package import HTTPWire
 
 /// Serves static files from a directory.
 ///
-/// No content is cached, so the next request sees any change to a file.
+/// The next request sees any change to a file.
 package final class StaticFileServer: Sendable {
     /// One path pattern to try, like an entry of nginx's `try_files`.
     private struct CandidatePath {
@@ -21,6 +21,7 @@ package final class StaticFileServer: Sendable {
         /// Returns the file path to try, with the request path substituted for the pattern's placeholder, if any.
         func path(for path: [UInt8]) -> [UInt8] {
             guard let suffix = self.suffix else { return self.prefix }
+            if self.prefix.isEmpty, suffix.isEmpty { return path }
             // Avoid a double slash between the path and the suffix.
             let isDouble = path.last == StaticFileServer.slash && suffix.first == StaticFileServer.slash
             return self.prefix + path + (isDouble ? suffix.dropFirst() : suffix[...])
@@ -34,7 +35,7 @@ package final class StaticFileServer: Sendable {
     private static let slash = UInt8(ascii: "/")
     private static let wellKnownDirectoryName = Array(".well-known".utf8)
 
-    /// The log and warning text for a symbolic link that is absolute, leaves the served directory or forms a loop.
+    /// The log and warning text for ``StaticFileError/linkNotFollowed``.
     package static let symlinkNotFollowedMessage =
         "symbolic link not followed: it is absolute, leaves the directory or loops"
 
@@ -45,10 +46,12 @@ package final class StaticFileServer: Sendable {
     private let indexFileNames: [[UInt8]]
     private let precompressedCodings: [ContentCoding]
     private let servesDotfiles: Bool
-    private let sourceRule: ScriptSourceRule
+    private let sourceRule: ScriptSourceRule?
+    private let links: LinkedDirectories?
     private let mediaTypes: MediaTypeTable
 
-    package init(_ files: Route.Files) {
+    /// Creates a server; `hidesSource` is false for files that a backend names, which may be anyone's uploads.
+    package init(_ files: Route.Files, hidesSource: Bool = true) {
         self.fileSystem = DocumentRootFileSystem(directory: files.directory)
         self.rootPath = files.directory
         self.candidatePaths = files.tryPaths.map { CandidatePath($0) }
@@ -56,7 +59,8 @@ package final class StaticFileServer: Sendable {
         self.precompressedCodings = files.servesPrecompressedFiles ? [.zstd, .gzip] : []
         self.servesDotfiles = files.servesDotfiles
         self.mediaTypes = MediaTypeTable(adding: files.mediaTypesByExtension)
-        self.sourceRule = ScriptSourceRule(files, mediaTypes: self.mediaTypes)
+        self.sourceRule = hidesSource ? ScriptSourceRule(files, mediaTypes: self.mediaTypes) : nil
+        self.links = files.linkDirectories.isEmpty ? nil : LinkedDirectories(files.linkDirectories)
     }
 
     /// The queue for file lookups that need blocking disk I/O.
@@ -64,12 +68,12 @@ package final class StaticFileServer: Sendable {
 
     /// Looks up the requested file.
     ///
-    /// Unless `mayBlock` is set, this may throw ``StaticFileError/wouldBlock``.
-    package func response(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FoundFile {
-        guard self.servesDotfiles || !Self.isHidden(request.path), !request.path.contains(0) else { throw .missing }
+    /// An event loop passes its cache, and gets ``StaticFileError/wouldBlock`` instead of waiting for a disk. Without a
+    /// cache, the call may block.
+    package func response(_ request: StaticFileLookup, cache: OpenFileCache?) throws(StaticFileError) -> FoundFile {
+        guard !self.hides(request.path), !request.path.contains(0) else { throw .missing }
         do throws(StaticFileError) {
-            guard mayBlock || self.fileSystem.isKnownToBeLocal else { throw .wouldBlock }
-            return try self.tryCandidatePaths(request, mayBlock: mayBlock)
+            return try self.tryCandidatePaths(request, cache: cache)
         } catch {
             throw error == .wouldBlock && self.fileSystem.queue.isFull ? .tooManyOpen : error
         }
@@ -98,17 +102,18 @@ package final class StaticFileServer: Sendable {
         return aliases
     }
 
-    private func openRoot(mayBlock: Bool) throws(StaticFileError) -> DirectoryHandle {
+    private func tryCandidatePaths(_ request: StaticFileLookup, cache: OpenFileCache?) throws(StaticFileError)
+        -> FoundFile
+    {
+        let directory: DirectoryHandle
         do {
-            return try DirectoryHandle(self.rootPath, mayBlock: mayBlock)
+            directory =
+                if let cache { try cache.directory(of: self.fileSystem) } else {
+                    try self.fileSystem.open(mayBlock: true)
+                }
         } catch {
             throw error == .missing ? .directoryMissing : error
         }
-    }
-
-    private func tryCandidatePaths(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FoundFile {
-        let directory = try self.openRoot(mayBlock: mayBlock)
-        if mayBlock, !self.fileSystem.isKnownToBeLocal { self.fileSystem.detectFileSystemType(directory.descriptor) }
         var miss: StaticFileError = .missing
         var last: [UInt8]?
         for (index, candidate) in self.candidatePaths.enumerated() {
@@ -116,14 +121,14 @@ package final class StaticFileServer: Sendable {
             guard path != last else { continue }
             last = path
             if path.last != Self.slash {
-                if let found = try self.findFile(path, request, below: directory, mayBlock: mayBlock, &miss) {
+                if let found = try self.findFile(path, request, below: directory, cache: cache, &miss) {
                     return FoundFile(response: found, path: path, candidateIndex: index)
                 }
                 continue
             }
             for name in self.indexFileNames {
                 let file: [UInt8] = path + name
-                guard let found = try self.findFile(file, request, below: directory, mayBlock: mayBlock, &miss) else {
+                guard let found = try self.findFile(file, request, below: directory, cache: cache, &miss) else {
                     continue
                 }
                 // Without the trailing slash, browsers would resolve relative links against the parent directory.
@@ -138,63 +143,78 @@ package final class StaticFileServer: Sendable {
     private func findFile(
         _ path: [UInt8],
         _ request: StaticFileLookup,
-        below directory: borrowing DirectoryHandle,
-        mayBlock: Bool,
+        below directory: DirectoryHandle,
+        cache: OpenFileCache?,
         _ miss: inout StaticFileError
     ) throws(StaticFileError) -> FileResponse? {
-        guard !self.sourceRule.hides(path) else {
+        guard self.sourceRule?.hides(path) != true else {
             miss = .scriptSource
             return nil
         }
-        let path = Array(path.drop { $0 == Self.slash })
-        var precompressedCodings = self.precompressedCodings
-        while !precompressedCodings.isEmpty,
-            let coding = request.acceptEncoding.withUnsafeBytes({
-                ContentCoding.negotiate(acceptEncoding: $0, among: precompressedCodings)
-            })
-        {
-            if let file = try self.open(
-                path + coding.fileSuffix.utf8,
-                below: directory,
-                mayBlock: mayBlock,
-                &miss
-            ) {
-                return try self.response(request, with: file, path, coding, mayBlock: mayBlock)
+        var codings: [ContentCoding] = self.precompressedCodings
+        while true {
+            let coding: ContentCoding? =
+                codings.isEmpty
+                ? nil
+                : request.acceptEncoding.withUnsafeBytes { ContentCoding.negotiate(acceptEncoding: $0, among: codings) }
+            do throws(StaticFileError) {
+                let key: OpenFileCache.Key = OpenFileCache.Key(self.fileSystem, path: path, coding: coding)
+                guard let cache else {
+                    let file: ServedFile = try self.file(key, below: directory, known: nil, mayBlock: true)
+                    return try self.response(request, with: file, cache: nil)
+                }
+                let file: ServedFile = try cache.file(for: key, below: directory, isPlainGet: request.isPlainGet) {
+                    known throws(StaticFileError) in
+                    try self.file(key, below: directory, known: known, mayBlock: false)
+                }
+                return try self.response(request, with: file, cache: cache)
+            } catch {
+                guard error == .missing || error == .linkNotFollowed || error == .scriptSource else { throw error }
+                if error != .missing { miss = error }
             }
-            precompressedCodings.removeAll { $0 == coding }
-        }
-        return try self.open(path, below: directory, mayBlock: mayBlock, &miss).map {
-            file throws(StaticFileError) in
-            try self.response(request, with: file, path, nil, mayBlock: mayBlock)
+            guard let coding else { return nil }
+            codings.removeAll { $0 == coding }
         }
     }
 
-    private func open(
-        _ path: [UInt8],
-        below directory: borrowing DirectoryHandle,
-        mayBlock: Bool,
-        _ miss: inout StaticFileError
-    ) throws(StaticFileError) -> OpenFile? {
-        do {
-            return try OpenFile(path, below: directory, on: self.fileSystem, mayBlock: mayBlock)
-        } catch .linkNotFollowed {
-            miss = .linkNotFollowed
-            return nil
-        } catch .missing {
-            return nil
+    private func file(_ key: OpenFileCache.Key, below directory: DirectoryHandle, known: ServedFile?, mayBlock: Bool)
+        throws(StaticFileError) -> ServedFile
+    {
+        let name: [UInt8] = Array(key.path.drop { $0 == Self.slash }) + (key.coding?.fileSuffix ?? "").utf8
+        let file: OpenFile = try self.open(name, below: directory, mayBlock: mayBlock)
+        // Only opening can verify a name that is a link, or that leads to another mount.
+        if let known, known.file.isUnchanged(file.fileStatus) { return known }
+        return ServedFile(
+            file,
+            at: name,
+            metadata: try StaticFileMetadata(file, coding: key.coding, mayBlock: mayBlock),
+            contentType: self.mediaTypes.mediaType(of: key.path),
+            coding: key.coding
+        )
+    }
+
+    private func open(_ path: [UInt8], below root: DirectoryHandle, mayBlock: Bool) throws(StaticFileError) -> OpenFile
+    {
+        do throws(StaticFileError) {
+            guard let file = try OpenFile(path, below: root, on: self.fileSystem, mayBlock: mayBlock) else {
+                throw .missing
+            }
+            return file
+        } catch {
+            guard let links = self.links, error == .linkNotFollowed || error == .wouldBlock else { throw error }
+            return try links.open(path, below: root, mayBlock: mayBlock) { target in
+                self.sourceRule?.hides(target) == true ? .scriptSource : self.hides(target) ? .missing : nil
+            }
         }
     }
 
-    private func response(
-        _ request: StaticFileLookup,
-        with file: OpenFile,
-        _ path: [UInt8],
-        _ coding: ContentCoding?,
-        mayBlock: Bool
-    ) throws(StaticFileError) -> FileResponse {
-        var metadata = try StaticFileMetadata(file, coding: coding, mayBlock: mayBlock)
+    private func response(_ request: StaticFileLookup, with served: ServedFile, cache: OpenFileCache?)
+        throws(StaticFileError) -> FileResponse
+    {
+        let (file, coding): (OpenFile, ContentCoding?) = (served.file, served.coding)
+        var metadata: StaticFileMetadata = served.metadata
         let outcome = request.preconditions?.evaluate(on: metadata) ?? .whole
-        let contentType = self.mediaTypes.mediaType(of: path)
+        let contentType: [UInt8] = request.contentType ?? served.contentType
         // Compression adds Vary to a 200, and a 206 or 304 must have it too (RFC 9110 sections 15.3.7 and 15.4.5).
         let needsVary = outcome != .whole && request.compression?.applies(to: contentType, size: file.size) == true
         if outcome == .notModified, needsVary, coding == nil, let cachedCoding = request.presumedCodingInClientCache {
@@ -214,15 +234,23 @@ package final class StaticFileServer: Sendable {
             case .notModified, .preconditionFailed, .rangeNotSatisfiable: 0..<0
             }
         guard request.mustStreamBody || (!request.isHeadRequest && part.count > Self.maxBufferedBodyBytes) else {
-            let body = request.isHeadRequest ? [] : try file.readBytes(in: part, mayBlock: mayBlock)
+            if request.isPlainGet, let body = served.content { return .buffered(status: 200, head: head, body: body) }
+            let body = request.isHeadRequest ? [] : try file.readBytes(in: part, mayBlock: cache == nil)
+            if request.isPlainGet { cache?.share(body, of: served) }
             return .buffered(status: FileResponseHead.status(of: outcome), head: head, body: body)
         }
         return .streamed(status: FileResponseHead.status(of: outcome), head: head, file, part)
     }
 
+    private func hides(_ path: [UInt8]) -> Bool { !self.servesDotfiles && Self.isHidden(path) }
+
     static func isHidden(_ path: [UInt8]) -> Bool {
-        path.split(separator: self.slash).contains {
-            $0.first == UInt8(ascii: ".") && !$0.elementsEqual(self.wellKnownDirectoryName)
+        for index in path.indices
+        where path[index] == UInt8(ascii: ".") && (index == 0 || path[index - 1] == self.slash) {
+            if !path[index...].prefix(while: { $0 != self.slash }).elementsEqual(self.wellKnownDirectoryName) {
+                return true
+            }
         }
+        return false
     }
 }

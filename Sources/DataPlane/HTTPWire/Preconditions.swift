@@ -15,8 +15,8 @@ package struct Preconditions: Sendable {
         // Only GET has range semantics (RFC 9110 section 14.2).
         self.range = isHeadRequest ? [] : header("range")
         self.ifRange = self.range.isEmpty ? [] : header("if-range")
-        let all = [self.ifMatch, self.ifNoneMatch, self.ifModifiedSince, self.ifUnmodifiedSince, self.range]
-        if all.allSatisfy({ $0.isEmpty }) { return nil }
+        let hasDate: Bool = !self.ifModifiedSince.isEmpty || !self.ifUnmodifiedSince.isEmpty
+        guard hasDate || !self.ifMatch.isEmpty || !self.ifNoneMatch.isEmpty || !self.range.isEmpty else { return nil }
     }
 
     package enum Outcome: Equatable, Sendable {
@@ -76,19 +76,30 @@ package struct Preconditions: Sendable {
     ///
     /// Invalid and multipart ranges select the whole body, as the RFC allows.
     private static func parseRange(_ range: [UInt8], size: Int) -> Outcome {
-        let text = String(decoding: range, as: UTF8.self).lowercased()
-        guard text.hasPrefix("bytes=") else { return .whole }
+        let unitLength: Int = "bytes=".utf8.count
+        guard range.withUnsafeBytes({ ASCII.equals(UnsafeRawBufferPointer(rebasing: $0.prefix(unitLength)), "bytes=") })
+        else { return .whole }
+        var index: Int = unitLength
         // A list may contain whitespace and empty elements (RFC 9110 section 5.6.1.2).
-        let ranges = text.dropFirst("bytes=".count).split { $0 == "," || $0 == " " || $0 == "\t" }
-        guard ranges.count == 1 else { return .whole }
-        let ends = ranges[0].split(separator: "-", omittingEmptySubsequences: false)
-        guard ends.count == 2, ends.contains(where: { !$0.isEmpty }) else { return .whole }
-        let numbers = ends.map { end -> Int? in
-            guard end.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }) else { return nil }
-            return end.isEmpty ? nil : Int(end) ?? .max
+        func skipSeparators() {
+            while index < range.count, range[index] == Octet.comma || self.isSpace(range[index]) { index += 1 }
         }
-        guard zip(ends, numbers).allSatisfy({ $0.isEmpty || $1 != nil }) else { return .whole }
-        switch (numbers[0], numbers[1]) {
+        func readNumber() -> Int? {
+            var number: Int?
+            while index < range.count, case let digit = Int(range[index] &- Octet.zero), digit < 10 {
+                let (tens, isTooLarge) = (number ?? 0).multipliedReportingOverflow(by: 10)
+                (number, index) = (isTooLarge ? .max : tens.addingSaturating(digit), index + 1)
+            }
+            return number
+        }
+        skipSeparators()
+        let start: Int? = readNumber()
+        guard index < range.count, range[index] == UInt8(ascii: "-") else { return .whole }
+        index += 1
+        let end: Int? = readNumber()
+        skipSeparators()
+        guard index == range.count else { return .whole }
+        switch (start, end) {
         case (let first?, let last):
             guard last.map({ $0 >= first }) ?? true else { return .whole }
             guard first < size else { return .rangeNotSatisfiable }

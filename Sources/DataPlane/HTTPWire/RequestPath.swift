@@ -193,9 +193,9 @@ package struct RequestPath {
     /// Returns a normalized copy of a request path.
     package static func normalized(_ path: UnsafeRawBufferPointer) -> [UInt8] {
         var reader = Self(path)
-        var normalized: [UInt8] = []
-        while let byte = reader.next() { normalized.append(byte) }
-        return normalized
+        return Array(unsafeUninitializedCapacity: path.count) { memory, count in
+            count = reader.readNormalized(into: UnsafeMutableRawBufferPointer(memory))
+        }
     }
 
     /// Normalizes a configured path.

@@ -2,7 +2,7 @@ import NIOCore
 
 /// The caches and schedulers that filters keep on each event loop.
 struct PerLoopFilterResources {
-    let fileCache = LoopFileCache()
+    let files: LoopFileFinder = LoopFileFinder()
     let fastCGIRoots: FastCGIRootResolver = FastCGIRootResolver()
     let compressionScheduler: CompressionScheduler
 

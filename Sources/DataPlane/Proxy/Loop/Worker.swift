@@ -248,8 +248,9 @@ final class Worker: @unchecked Sendable {
         return count
     }
 
-    /// Closes the connections to one or all backends that have been idle for at least this long, to free resources.
+    /// Closes cached files, and the connections to one or all backends that have been idle for at least this long.
     func shedIdleConnections(idleFor nanoseconds: UInt64, to endpoint: Endpoint? = nil) {
+        self.filterResources.files.closeAll()
         let cutoff: UInt64 = self.now - min(self.now, nanoseconds)
         for pool in self.pools where self.idleBudget.idleCount > 0 {
             pool.shedIdleConnections(usedBefore: cutoff, to: endpoint)
