@@ -37,6 +37,17 @@ extension Route {
         /// The start of the header's paths, which `directory` replaces; it ends at a segment boundary.
         package var prefix: String
         package var directory: String
+
+        /// Returns the settings that serve exactly the named file, whatever its name is.
+        package func files(types: [String: String]) -> Files {
+            Files(
+                directory: self.directory,
+                indexFileNames: [],
+                tryPaths: [Files.pathVariable],
+                servesDotfiles: true,
+                mediaTypesByExtension: types
+            )
+        }
     }
 
     /// The directories from which the route sends files.

@@ -66,6 +66,8 @@ struct ResponseHeaders {
         case "cdn-cache-control": self.cdnControl.read(line.value)
         case "x-accel-expires":
             self.accelExpires = min(self.accelExpires ?? .max, CacheControl.seconds(line.value) ?? 0)
+        // The backend decides for each request who gets the file.
+        case "x-accel-redirect", "x-sendfile": self.accelExpires = 0
         case "x-accel-buffering": if line.tokens == ["no"] { self.forbidsBuffering = true }
         case "pragma": if line.tokens.contains("no-cache") { self.hasPragmaNoCache = true }
         case "date": self.date = HTTPDate.parse(line.value)

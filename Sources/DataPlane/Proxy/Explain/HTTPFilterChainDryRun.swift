@@ -23,6 +23,8 @@ struct HTTPFilterChainDryRun {
         case is BanRuleFilter: return self.record(filterName: "bans", filter.onRequest(request, context))
         case is ACMEChallengeFilter:
             return self.record(filterName: "ACME challenge", filter.onRequest(request, context))
+        case is ProtectedFileFilter:
+            return self.record(filterName: "protected_files", filter.onRequest(request, context))
         case is CORSPreflightFilter: return self.record(filterName: "cors", filter.onRequest(request, context))
         case is CompressionFilter: return self.record(filterName: "compression", filter.onRequest(request, context))
         case is CacheFilter, is ScriptAliasFilter, is DeferredResultFilter: return filter.onRequest(request, context)

@@ -87,6 +87,7 @@ struct FilterChainBuilder {
                 // restores the backend's ETags in conditional headers, which must happen before the request is
                 // mirrored.
                 CompressionFilter(share.settings.responseSettings),
+                ProtectedFileFilter(shareRoute, share),
                 StaticFileFilter(share),
                 ScriptAliasFilter(share),
                 share.mirror.map(MirrorFilter.init),

@@ -272,6 +272,7 @@ final class Exchange {
             self.stats.backendStatus = self.parser.response.status
             self.discardResponse(receivedBody: bytes, pool: pool, now: now)
             self.supply(response, pool: pool, now: now)
+        case .delegated: self.sendDelegatedFile(receivedBody: bytes, pool: pool, now: now)
         case .unusable(let reason): self.fail(reason, now: now)
         case .invalid(let failure): self.perform(BackendFailover.rejectInvalidResponse(self, failure), now: now)
         case .complete:

@@ -23,6 +23,7 @@ final class ExchangeExtras {
     var responseObserver: (any ResponseObserver)?
     /// The observer's replacement for the response that is being read.
     var suppliedResponse: SuppliedResponse?
+    var fileSender: (any FileSender)?
     var suspendedDispatch: SuspendedDispatch?
     /// Set while the request is suspended before a backend is picked.
     var suspensionReason: RequestSuspensionReason?

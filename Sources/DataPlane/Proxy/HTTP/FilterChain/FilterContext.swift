@@ -153,6 +153,9 @@ struct FilterContext {
         self.exchange.ensureExtras().responseObserver = observer
     }
 
+    /// Sets who sends the file that the backend may name in `X-Accel-Redirect`.
+    func sendNamedFiles(with sender: any FileSender) { self.exchange.ensureExtras().fileSender = sender }
+
     var logFields: FilterLogFields {
         get { self.exchange.stats.filterFields }
         nonmutating set { self.exchange.stats.filterFields = newValue }

@@ -42,13 +42,13 @@ enum BackendErrorInterceptor {
 extension Exchange {
     /// Counts the just-parsed response for its backend, and ends the attempt without forwarding it.
     ///
-    /// `receivedBody` is the part of its body received so far.
-    func discardResponse(receivedBody: ByteBuffer, pool: PerLoopPoolState, now: UInt64) {
+    /// `receivedBody` is the part of its body received so far. Unless `drains` is set, the connection is closed.
+    func discardResponse(receivedBody: ByteBuffer, drains: Bool = true, pool: PerLoopPoolState, now: UInt64) {
         let head = self.parser.response
         self.stats.responseStartedAt = now
         if let backend = self.backend { pool.recordOutcome(status: head.status, backend: backend, of: self, now: now) }
         // A connection with a partly sent request cannot be reused.
-        if self.stateMachine.request == .complete, let attempt = self.attempt.take() {
+        if drains, self.stateMachine.request == .complete, let attempt = self.attempt.take() {
             attempt.discardResponse(head, rest: receivedBody, now: now)
             self.stateMachine.upstreamDetached()
         }

@@ -26,6 +26,8 @@ enum ResponseReader {
         case replaced(lines: [UInt8])
         /// The observer has put its own response into ``ExchangeExtras/suppliedResponse``.
         case supplied
+        /// The backend has named a file, which the route's ``FileSender`` has accepted.
+        case delegated
         /// The backend's response is valid but must not be forwarded, such as a 2xx that ignores an HTTP/2 client's WebSocket upgrade.
         case unusable(LocalResponseReason)
         /// The response is malformed even under lenient parsing.
@@ -45,6 +47,7 @@ enum ResponseReader {
         /// An interim or final response head was written for the client.
         case written
         case supplied
+        case delegated
         case replaced(lines: [UInt8])
         case unusable(LocalResponseReason)
         case invalid(InvalidResponseError)
@@ -123,6 +126,7 @@ enum ResponseReader {
             case .written where exchange.stateMachine.response == .pending: exchange.setDeadline(now: now)
             case .written: exchange.extras?.responseObserver?.onBody(bytes, FilterContext(exchange))
             case .supplied: return .supplied
+            case .delegated: return .delegated
             case .replaced(let lines): return .replaced(lines: lines)
             case .unusable(let reason): return .unusable(reason)
             case .invalid(let failure): return .invalid(failure)
@@ -173,11 +177,12 @@ enum ResponseReader {
             exchange.connection.pin(upstream)
         }
         if status >= 200 || status == 101 { ExchangeRecorder.recordBackendHead(of: exchange, rawHead) }
-        if let extras = exchange.extras, status >= 200,
-            let response = extras.responseObserver?.onHead(rawHead, FilterContext(exchange))
-        {
-            extras.suppliedResponse = response
-            return .supplied
+        if let extras = exchange.extras, status >= 200 {
+            if let response = extras.responseObserver?.onHead(rawHead, FilterContext(exchange)) {
+                extras.suppliedResponse = response
+                return .supplied
+            }
+            if let disposition = exchange.delegation(in: rawHead, extras) { return disposition }
         }
         return self.processHead(
             exchange,

@@ -25,6 +25,8 @@ struct SuppliedResponse {
     let origin: Endpoint?
     /// Whether the head has a cookie from this request's backend, and so belongs to the client's sticky session.
     var keepsSession: Bool = false
+    /// Streams the content in place of ``body``.
+    var source: (any ResponseBodySource)?
 }
 
 extension Exchange {
@@ -55,12 +57,13 @@ extension Exchange {
         }
         let length: Int = Int(self.responseBodyReader.remainingContentLength ?? 0)
         var cursor: BodyCursor = BodyCursor(response.body, offset: response.offset, length: length)
-        let isCopied: Bool = length <= Self.maxCopiedBodyBytes && self.extras?.bodyFilter == nil
+        let isCopied: Bool =
+            length <= Self.maxCopiedBodyBytes && self.extras?.bodyFilter == nil && response.source == nil
         while isCopied, let block = cursor.next() { output.writeImmutableBuffer(block) }
         self.forwardToClient(output, startsWithHead: true, isLast: isCopied)
         self.worker.responseBuffers.recycle(output)
         guard !isCopied else { return self.finish(nil, now: now) }
-        let source: SuppliedBodySource = SuppliedBodySource(cursor)
+        let source: any ResponseBodySource = response.source ?? SuppliedBodySource(cursor)
         self.ensureExtras().bodySource = source
         source.sendMore(to: ResponseBodyStream(self))
     }
