@@ -30,7 +30,10 @@ DIRECTIVE_ASPECTS = {
 # A phrase in a remark that most sites get, and a regex for the only aspects that it announces.
 ADVICE_ASPECTS = {
     "dotfiles other than": "^$",
-    "index.php runs for the": "^$",
+    "runs for the directories found": "^$",
+    "not the requested path, in": "SCRIPT_NAME|PHP_SELF|DOCUMENT_URI",
+    "PATH_INFO is set only after": "PATH_INFO",
+    "as PATH_INFO, which nginx left empty": "PATH_INFO|PHP_SELF|DOCUMENT_URI",
     "a path after the script": "^$",
     "static files get the response headers of the fallback": "x.reply|cache-control",
 }
@@ -42,6 +45,7 @@ PHRASE_ASPECTS = {
     "SERVER_NAME without a port": "SERVER_NAME",
     "REQUEST_URI as the client sent it": "REQUEST_URI",
     "DOCUMENT_URI and no PATH_TRANSLATED": "DOCUMENT_URI|PATH_TRANSLATED",
+    "there is no PATH_TRANSLATED": "PATH_TRANSLATED",
     "/readyz": "probe during a stop",
 }
 
@@ -90,6 +94,8 @@ def enclosing_locations(lines: list[str]) -> list[str | None]:
 class PHPReport:
     def __init__(self, text: str, site: PHPSite) -> None:
         self.text = text
+        # An intercepted error has none of the script's headers, without any rule to hide them.
+        self.intercepts_errors = "fastcgi_intercept_errors on;" in site.lines
         self.remarks: list[Remark] = []
         locations = enclosing_locations(site.lines)
         for first, kind, rest in re.findall(r"(?m)^\S+/source\.conf:(\d+): ([^:]+): (.*)", text):
@@ -107,6 +113,8 @@ class PHPReport:
         """Removes the general differences from a value."""
         if aspect in ["client location", "QUERY_STRING"] and self.mentions("may differ in percent-encoding"):
             value = unquote(value or "").rstrip("?&")
+        if aspect in ["PATH_INFO", "PHP_SELF", "DOCUMENT_URI"] and self.mentions("PATH_INFO is always decoded"):
+            value = value and unquote(value)
         if aspect in ["HTTP_HOST", "SERVER_NAME"] and re.search("port of the Host header|Host header with its port", self.text):
             value = value and value.partition(":")[0]
         if aspect.startswith("log ") and value and self.mentions("REDACTED"):
@@ -118,11 +126,15 @@ class PHPReport:
     def is_served_differently(self, request: Request, original: Observation, result: Observation) -> bool:
         """Whether a remark announces that such a request gets another response."""
         before, after = original["status"], result["status"]
+        is_source = original.get("body", "<?php" if request.method == "HEAD" and ".php" in request.path else "").startswith("<?php")
         cases = {
             "directories without an index page": before == "403" and request.path.endswith("/"),
             "a POST to an existing file goes to the fallback": before == "405",
             "get 405 for missing files and directories": after == "405" and "script" not in original,
             "a path after the script gets 404": after == "404" and ".php/" in request.path,
+            "directory whose name has a dot get 404": before == "403" and after == "404" and ".jpg/" in request.path,
+            "only requests for a backend get 413": before == "413" and "script" not in result,
+            "source of PHP scripts is treated as missing": before == "200" and "script" not in original and is_source,
             "monitor-uri also matches URLs with a query": request.target.startswith("/up?"),
             "names no .php script gets 404": after == "404" and "script" not in original and before in ["403", "404"],
         }
@@ -140,6 +152,8 @@ class PHPReport:
         if original.get("log") != "written" or result.get("log") != "written":
             aspects = {name for name in aspects if not name.startswith("log ")}
         lost = {name for name in SECRETS if name in result and name not in original and "script" in original}
+        if self.intercepts_errors and original["status"] >= "400":
+            lost.discard("client x-script")
         if original["status"] in DENIALS and "script" not in original and ("script" in result or result["status"] == "200"):
             lost = {"status"}
         if not any(remark.kind == "protection lost" for remark in remarks) and lost:
@@ -150,6 +164,8 @@ class PHPReport:
             aspects -= {"client cache-control"} | ({"client x-reply", "log $sent_http_x_reply"} if result["status"] >= "400" else set())
         if request.path == "/up" and self.mentions("has no body or added headers") and self.mentions("and is logged"):
             aspects -= {"client cache-control", "client x-reply", "log"}
+        if original["status"] == "404" and "script" not in original and self.mentions("does not check that a script exists"):
+            aspects = {name for name in aspects if not name.startswith("log $upstream_")}
         if self.mentions("escapes values as JSON in a JSON object"):
             aspects = {name for name in aspects if not (name.startswith("log ") and "\\x" in result.get(name, ""))}
         for phrase, affected in PHRASE_ASPECTS.items():
