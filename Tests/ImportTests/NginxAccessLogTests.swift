@@ -56,13 +56,15 @@ import Testing
         #expect(outputs(imported) == ["access.log: -c.test", "c.log: c.test"])
     }
 
-    @Test(arguments: [(64, "s63.log: s63.test", false), (65, "more-other-sites.log: s63.test s64.test", true)])
-    func logsBeyondTheLimitShareOneFile(count: Int, last: String, isReported: Bool) throws {
-        let sites = (1..<count).map { server("s\($0).test", "access_log /s\($0).log;") }
-        let imported = try nginx(server("_", "access_log /other-sites.log;") + sites.joined())
-        let found = outputs(imported)
-        #expect(found.count == 64 && found[62] == "s62.log: s62.test" && found.last == last, "\(found)")
-        #expect(imported.diagnostics.contains { "\($0)".contains("at most 64 access logs") } == isReported)
+    @Test(arguments: [0, 1])
+    func logsBeyondTheLimitShareOneFile(excess: Int) throws {
+        let limit = Configuration.Log.maxAccessOutputs
+        let targets = ["/other-sites.log"] + (1..<limit + excess).map { "/s\($0).log" }
+        let text = targets.map { server("a.test", "access_log \($0);") }.joined()
+        let logs = NginxAccessLogs(NginxScope(enclosingBlocks: [try NginxParser.parseDirectives(of: text, file: "a")]))
+        #expect(logs.targetsByOutput.count == limit && logs.targetsByOutput.last == Array(targets[(limit - 1)...]))
+        let name = excess == 0 ? "s\(limit - 1).log" : "more-other-sites.log"
+        #expect(logs.destination(of: targets[limit - 1]) == "/var/log/apus/" + name)
     }
 
     @Test func streamsStayOutOfTheLogsOfSites() throws {

@@ -89,10 +89,15 @@ import Testing
     }
 
     @Test(arguments: [
-        ("return 302 $http_referer;", "${header:referer}"), ("return 302 $arg_next;", "${query:next}"),
-        ("if ($args ~ ^to=(.+)) { return 302 $1; }", "${map:group-1}"),
+        ("return 302 $http_referer;", true), ("rewrite ^ $arg_next redirect;", true), ("return 302 $next;", true),
+        ("if ($args ~ ^to=(.+)) { return 302 $1; }", true), ("return 302 $fixed;", false),
+        ("return 302 /login?to=$arg_next;", false), ("return 302 $http_x_scheme://a.example/;", false),
     ])
-    func aVariableMayBeAWholeURL(directive: String, location: String) throws {
-        #expect(try site("location /go { \(directive) }").yaml.contains("location: \"\(location)\""))
+    func aURLFromTheRequestIsReported(directive: String, isReported: Bool) throws {
+        let imported = try nginx(
+            "map $uri $next { /a /b; default $arg_a; } map $arg_a $fixed { a https://a.example/; default /; } "
+                + "server { location /go { \(directive) } }"
+        )
+        #expect(imported.diagnostics.contains { $0.advice.contains("no URL with a host") } == isReported)
     }
 }

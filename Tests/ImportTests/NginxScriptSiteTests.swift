@@ -39,12 +39,14 @@ import Testing
     func aFallbackKeepsTheBodyLimit(directives: String, limit: String) throws {
         let imported = try site("client_max_body_size 20m; location / { proxy_pass http://b; } \(directives)")
         let route = try #require(imported.yaml.split(separator: "- match").first { $0.contains("with: /a}") })
-        #expect(route.contains("body_size: \(limit)"), "\(imported.yaml)")
+        // A limit that all routes share moves to the listener.
+        #expect((limit == "20MiB" ? imported.yaml[...] : route).contains("body_size: \(limit)"), "\(imported.yaml)")
+        #expect(!imported.yaml.contains("1GiB") || limit == "1GiB")
     }
 
     @Test(arguments: [
         ("access_log off;", "access_log off"), ("gzip on;", "compression"), ("etag off;", "ETag"),
-        ("default_type text/plain;", "media types"), ("mirror /m;", "no effect"),
+        ("default_type text/plain;", "media types"), ("error_page 413 /a.html;", "no effect"),
     ])
     func settingsThatFilesLoseToTheirFallback(directive: String, advice: String) throws {
         let imported = try site("access_log /a.log; location /a { \(directive) try_files $uri /index.php?$args; } PHP")
@@ -80,6 +82,34 @@ import Testing
     func aPathThatMayMeetOtherRulesIsClosed(locations: String) throws {
         let imported = try site("location / { try_files $uri /index.php$request_uri; } \(locations)")
         #expect(try imported.route(for: "/a").fastCGIByPool.isEmpty && imported.diagnostics.contains { $0.needsAction })
+    }
+
+    @Test func scriptsThatAreRewrittenToAFrontController() throws {
+        let imported = try site(
+            #"""
+            index index.php; location / { try_files $uri $uri/ /index.php$request_uri; } location /static { }
+            location ~ \.php(/|$) { rewrite ^/(?!index|remote) /index.php$request_uri; SPLIT
+                set $rest $fastcgi_path_info; try_files $fastcgi_script_name =404; PASS fastcgi_param PATH_INFO $rest; }
+            """#,
+            files: ["/www/index.php", "/www/app/index.php"]
+        )
+        let scripts = try ["/", "/remote.php/a", "/app/", "/app/a.php"].map { try script($0, imported) }
+        #expect(
+            scripts
+                == ["/index.php ", "/remote.php /a", "/index.php /app/", "/index.php /app/a.php"].map { "/www  " + $0 }
+        )
+        #expect(try imported.route(for: "/static/").staticFiles?.indexFileNames == ["index.php"])
+        #expect(imported.diagnostics.filter(\.needsAction) == [])
+    }
+
+    @Test func aRewriteKeepsTheAccessRulesOfItsFrontController() throws {
+        let imported = try site(
+            #"""
+            location /a { rewrite ^ /index.php$request_uri last; }
+            location ~ \.php(/|$) { auth_basic a; auth_basic_user_file /www/index.php; SPLIT PASS }
+            """#
+        )
+        #expect(try imported.route(for: "/a").authenticates && script("/a", imported) == "/www  /index.php ")
     }
 
     @Test func aNamedLocationThatRewrites() throws {
@@ -135,7 +165,7 @@ import Testing
                 + "fastcgi_param DOCUMENT_ROOT \(root); fastcgi_pass \(backend); }"
         )
         #expect(try imported.route(for: "/a.php").fastCGIByPool.values.map(\.resolvesRoot) == [resolves])
-        #expect(imported.remarks == [] && !imported.yaml.contains("DOCUMENT_ROOT"))
+        #expect(!imported.remarks.joined().contains("fastcgi") && !imported.yaml.contains("DOCUMENT_ROOT"))
     }
 
     @Test func variablesOfAFixedScript() throws {

@@ -177,6 +177,14 @@ struct NginxFastCGILocation {
             }
             if test.name == "try_files", test.arguments.last != "=404" {
                 diagnostics.add(.changed, test.origin, "a script that does not exist gets 404 from php-fpm")
+            } else if !scope.isOn("proxy_intercept_errors"),
+                scope.peek("error_page").contains(where: { $0.errorStatuses.contains(404) })
+            {
+                diagnostics.add(
+                    .changed,
+                    test.origin,
+                    "a script that does not exist gets the 404 of php-fpm, not the error page"
+                )
             }
         }
         return existenceTests.contains { !$0.text.contains("fastcgi_script_name") }

@@ -16,10 +16,10 @@ struct NginxFastCGIVariables {
         "HTTP_PROXY": [""], "HTTP_HOST": ["$host", "$http_host"], "HTTP_AUTHORIZATION": ["$http_authorization"],
     ]
     private static let generalDifferences: String =
-        "Scripts get all variables of fastcgi.conf, with the requested host and port as SERVER_NAME, SERVER_PORT and "
-        + "HTTP_HOST, HTTP/1.1 as SERVER_PROTOCOL, no version in SERVER_SOFTWARE, and SCRIPT_NAME and PATH_INFO as "
-        + "DOCUMENT_URI. They get PATH_INFO only if it is not empty, always decoded, and REMOTE_USER only if Apus has "
-        + "authenticated one."
+        "Scripts get the variables of fastcgi.conf, with the requested host as SERVER_NAME, the port of the Host header "
+        + "in SERVER_PORT and HTTP_HOST, HTTP/1.1 as SERVER_PROTOCOL, no version in SERVER_SOFTWARE, and a REMOTE_USER "
+        + "only if Apus has authenticated one. PATH_INFO is always decoded, never empty, and part of DOCUMENT_URI; "
+        + "there is no PATH_TRANSLATED."
 
     private let scope: NginxScope
     private let diagnostics: ImportDiagnosticCollector

@@ -8,6 +8,9 @@ extension NginxImporter {
         let routes = importedConfig.listeners.filter { $0.kind == .http }.flatMap(\.routes)
         var all: [String] = []
         if !routes.isEmpty { all.append("unless set, clients time out after 10s (headers), 30s (body) and 60s (idle)") }
+        if routes.contains(where: { !$0.isProxied }) {
+            all.append("only requests for a backend get 413 for a large body")
+        }
         if routes.contains(where: { $0.isProxied && $0.actionSettings["fastcgi"] == nil }) {
             all.append("HTTP backends get headers with underscores")
         }
@@ -26,7 +29,7 @@ extension NginxImporter {
             all += [
                 "directories without an index page are treated as not found instead of 403",
                 "a missing try_files fallback gets 404 even if its location has another fallback",
-                "directory redirects have a relative Location",
+                "the source of PHP scripts is treated as missing", "directory redirects have a relative Location",
                 "symlinks that are absolute or leave the root are followed only into files.links",
                 "static files use current media types, such as text/javascript",
                 "range responses have Accept-Ranges", "412 responses include Last-Modified",

@@ -6,32 +6,34 @@ extension NginxImporter {
     private static let indexSearchLimits: (depth: Int, count: Int) = (3, 64)
 
     /// The steps for the location's directories whose index file on this host is a PHP script.
-    func indexScriptSteps(in root: NginxDocumentRoot, scope: NginxScope, location: NginxLocation?) -> [RoutingTreeNode]
+    ///
+    /// Returns nil if there is nothing to search for or in.
+    func indexScriptSteps(in root: NginxDocumentRoot, scope: NginxScope, location: NginxLocation?) -> [RoutingTreeNode]?
     {
         guard !root.indexScripts.isEmpty, location?.mayMatchTrailingSlash ?? true,
             let index = scope.lastDirective("index")
-        else { return [] }
-        let found: ArraySlice<String> = findIndexScripts(in: root, scope: scope, location: location)
-            .prefix(Self.indexSearchLimits.count)
-        guard found.contains(where: { scope.location(for: $0)?.fastCGIPass != nil }) else {
-            if environment.paths(matching: root.path + "/*").isEmpty {
-                reportBehaviorDifference(
-                    index,
-                    "\(root.path) has no files on this host, so no directory runs its index script: import again where the files are"
-                )
-            }
-            return []
+        else { return nil }
+        let found: [String] = findIndexScripts(in: root, scope: scope, location: location)
+        guard !found.isEmpty || !environment.paths(matching: root.path + "/*").isEmpty else {
+            let advice: String = "import again where the files are"
+            reportBehaviorDifference(
+                index,
+                "\(root.path) has no files on this host, so no directory runs its index script: \(advice)"
+            )
+            return nil
         }
-        let names: String = root.indexScripts.joined(separator: " or ")
         reportBehaviorDifference(
             index,
-            "\(names) runs for the \(found.count) directories found on this host: add routes for later or deeper ones"
+            "the script runs for the directories found on this host, up to \(Self.indexSearchLimits.count) in a location: "
+                + "add routes for later or deeper ones"
         )
         // Apus finds only index.php by itself, so any other script is the fallback of a route of its own.
-        let usual: [NginxDirective?: [String]] = Dictionary(grouping: found.filter { $0.hasSuffix("/index.php") }) {
-            scope.location(for: $0)?.directive
+        let scripts: ArraySlice<String> = found.filter { scope.location(for: $0)?.servesOnlyStaticFiles == false }
+            .prefix(Self.indexSearchLimits.count)
+        let usual: [[NginxDirective?]: [String]] = Dictionary(grouping: scripts.filter { $0.hasSuffix("/index.php") }) {
+            [scope.location(for: $0)?.directive, scope.firstRewrite(of: $0)]
         }
-        let groups: [[String]] = usual.values + found.filter { !$0.hasSuffix("/index.php") }.map { [$0] }
+        let groups: [[String]] = usual.values + scripts.filter { !$0.hasSuffix("/index.php") }.map { [$0] }
         return groups.sorted { $0.lexicographicallyPrecedes($1) }.flatMap {
             steps(forIndexScripts: $0, index: index, scope: scope)
         }
@@ -61,12 +63,25 @@ extension NginxImporter {
         return scripts
     }
 
+    /// The steps for a script that its location at once rewrites to a front controller.
+    private func steps(rewriting script: String, from scope: NginxScope) -> [RoutingTreeNode]? {
+        let target: NginxScope = scope.scope(for: script)
+        guard let rewrite = scope.firstRewrite(of: script), !scope.requiresCredentials(otherThanThoseOf: target),
+            !(target.enclosingBlocks.last ?? []).contains(where: { $0.name == "if" || $0.name == "return" }),
+            let steps = frontControllerSteps(for: rewrite, in: target)
+        else { return nil }
+        return applyingLimits(of: scope, to: applyingBodyLimit(of: scope, to: steps))
+    }
+
     /// The steps for the directories of scripts that share a location.
     private func steps(forIndexScripts scripts: [String], index: NginxDirective, scope: NginxScope) -> [RoutingTreeNode]
     {
         let directories: [String] = scripts.map(Self.baseDirectory)
         let isDirectory: ConditionExpression = .condition(.path, directories.map { .exact($0) })
-        guard let steps = steps(running: .init(scripts: scripts), for: scripts, from: scope) else {
+        guard
+            let steps = steps(running: .init(scripts: scripts), for: scripts, from: scope)
+                ?? steps(rewriting: scripts[0], from: scope)
+        else {
             let isDenied: Bool = clientAllowedCondition(in: scope.scope(for: scripts[0])).simplified == .constant(false)
             let advice: String = "\(scripts[0]) has other rules than its directory: add a route with the script's rules"
             let route: ImportedRoute =
@@ -80,6 +95,16 @@ extension NginxImporter {
             ? nil : NginxVariableTranslator(scope: scope).redirect(to: "$uri/", status: 301, keepsQuery: true)
         redirect?.settings = commonRouteSettings(in: scope, status: 301)
         return [.group(isDirectory, steps)] + (redirect.map { [.route(.condition(.path, names), $0)] } ?? [])
+    }
+}
+
+extension NginxScope {
+    /// The first `rewrite` that may match a path in the location that handles it.
+    func firstRewrite(of path: String) -> NginxDirective? {
+        location(for: path)?.directive.block?.first {
+            $0.name == "rewrite"
+                && StringMatchPattern(kind: .regexSearch, text: $0.firstArgument).matches(path) != false
+        }
     }
 }
 

@@ -41,6 +41,7 @@ extension NginxImporter {
             else { return [.route(rewrite.condition, fallBackTo501("unsupported variable"))] }
             (route.settings, route.origin) = (commonRouteSettings(in: scope, status: status), directive.origin)
             route.pathCaptures.captureRegex = rewrite.pathRegex
+            reportURLFromRequest(in: route, of: directive, scope: scope)
             // If the redirect only replaces a path prefix, use `redirect.path_prefix` instead of a capture group.
             if rewrite.newPrefix != nil, let path = route.actionSettings["redirect.path"]?.text,
                 path.hasSuffix("/${1}") || path == "${1}"
@@ -52,6 +53,7 @@ extension NginxImporter {
             }
             return [.route(rewrite.condition, route)]
         }
+        if let steps = frontControllerSteps(for: directive, in: scope) { return [.group(rewrite.condition, steps)] }
         if words[1].prefix(while: { $0 != "?" }).contains("request_uri") {
             reportBehaviorDifference(
                 directive,

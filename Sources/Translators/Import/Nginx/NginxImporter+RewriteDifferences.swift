@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Base
 
 // nginx runs directives one after the other on a changing request. An Apus route sees only the original request.
@@ -66,6 +67,26 @@ extension NginxImporter {
                 "in Apus, $1, $2, ... refer to the location's regex, even if a later regex matched"
             )
         }
+    }
+
+    /// Reports a redirect whose target starts with a value from the request, which Apus escapes so that it cannot be a URL.
+    func reportURLFromRequest(in route: ImportedRoute, of directive: NginxDirective, scope: NginxScope) {
+        guard let location = route.actionSettings["respond.headers.location"]?.text, location.hasPrefix("${"),
+            !location.drop(while: { $0 != "}" }).hasPrefix("}://")
+        else { return }
+        var (values, starts): ([String], [String]) = ([location], ["${header:", "${query", "${cookie:"])
+        if location.hasPrefix("${map:"), let name = ImportedConfig.referencedMapNames(in: [location]).first,
+            var map = NginxCacheVariables(scope: scope).forwardingHeaders.mapsByName[name]
+        {
+            if map["key"] != "${path}" { starts += (1...9).map { "${\($0)}" } }
+            map["key"] = nil
+            values = Setting.mapping(map).allStrings
+        }
+        guard values.contains(where: { starts.contains(where: $0.hasPrefix) }) else { return }
+        let advice: String =
+            "Apus escapes a value from the request, so it can be a path but no URL with a host or query: "
+            + "list the targets in a map, or redirect in the backend"
+        diagnostics.add(location.hasPrefix("${header:referer}") ? .broken : .changed, directive.origin, advice)
     }
 
     func reportBehaviorDifference(_ directive: NginxDirective, _ difference: String, losesProtection: Bool = false) {

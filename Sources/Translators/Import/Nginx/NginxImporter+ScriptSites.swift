@@ -11,13 +11,39 @@ extension NginxImporter {
             root.filePathTemplate == nil, root.singleFilePath == nil
         else { return nil }
         let tried: NginxDirective? = scope.tryFilesDirective
-        let paths: [String] = tried?.arguments.dropLast() ?? ["$uri", "$uri/"]
         let fallbacks: [ScriptFallback]? = tried.flatMap { scriptFallbacks(of: $0, in: scope, location: location) }
-        let directories: Int? = paths.firstIndex(of: "$uri/")
-        let indexSteps: [RoutingTreeNode] =
-            directories == nil ? [] : indexScriptSteps(in: root, scope: scope, location: location)
-        guard fallbacks != nil || !indexSteps.isEmpty || scope.namedLocation(tried?.arguments.last)?.fastCGIPass != nil
+        let findsIndex: Bool = scope.triedPaths.contains("$uri/")
+        let found: [RoutingTreeNode]? = findsIndex ? indexScriptSteps(in: root, scope: scope, location: location) : nil
+        guard fallbacks != nil || found != nil || scope.namedLocation(tried?.arguments.last)?.fastCGIPass != nil
         else { return nil }
+        let steps: [RoutingTreeNode]? = steps(
+            of: root,
+            indexSteps: found ?? [],
+            fallbacks: fallbacks,
+            in: scope,
+            location: location
+        )
+        guard findsIndex, root.indexFiles == root.indexScripts, !root.indexFiles.isEmpty else { return steps }
+        // The default would serve index.html, whereas the source of a script is treated as missing.
+        return steps?.map {
+            $0.changingRoutes { route in
+                if route.actionSettings["files"] != nil {
+                    route.actionSettings["files.index"] = .text(root.indexFiles[0])
+                }
+            }
+        }
+    }
+
+    /// Returns the steps for each entry of `try_files` in order.
+    private func steps(
+        of root: NginxDocumentRoot,
+        indexSteps: [RoutingTreeNode],
+        fallbacks: [ScriptFallback]?,
+        in scope: NginxScope,
+        location: NginxLocation?
+    ) -> [RoutingTreeNode]? {
+        let (tried, paths): (NginxDirective?, [String]) = (scope.tryFilesDirective, scope.triedPaths)
+        let directories: Int? = paths.firstIndex(of: "$uri/")
 
         // The remaining directories have no index script, so only static index files are left to serve.
         let position: FilePosition = (tried ?? root.directive)?.position ?? diagnostics.start
@@ -88,6 +114,29 @@ extension NginxImporter {
         return fallbacks.isEmpty ? nil : fallbacks
     }
 
+    /// The steps for a location's `rewrite` to a script that gets the whole URL, as in `/index.php$request_uri`.
+    ///
+    /// Returns nil for other rewrites.
+    func frontControllerSteps(for rewrite: NginxDirective, in scope: NginxScope) -> [RoutingTreeNode]? {
+        let later: ArraySlice<NginxDirective> = (scope.enclosingBlocks.last ?? []).drop { $0 != rewrite }.dropFirst()
+        guard let location = scope.enclosingLocations.last.map(NginxLocation.init), location.kind != .named,
+            !scope.currentPath.isRewritten, rewrite.arguments.count > 1,
+            rewrite.arguments[1].hasSuffix(".php$request_uri"),
+            rewrite.arguments.dropFirst(2) == ["last"]
+                || rewrite.arguments.count == 2 && location.directive.block?.contains(rewrite) == true
+                    && !later.contains(where: { ["if", "rewrite", "return", "break"].contains($0.name) })
+        else { return nil }
+        // The rewrite precedes its location's access rules and rate limits, so only those of the script apply.
+        let target: NginxScope = scope.scope(for: rewrite.arguments[1].replacing("$request_uri", with: "/x"))
+        guard let route = frontController(at: rewrite.arguments[1], keepsQuery: false, in: target, location: location)
+        else { return nil }
+        reportBehaviorDifference(rewrite, "the script's PATH_INFO does not include the query")
+        return applyingBodyLimit(
+            of: scope,
+            to: requiringAuth(denySteps(in: target) + [.route(.constant(true), route)], in: target)
+        )
+    }
+
     /// The route for an internal redirect to a script.
     ///
     /// With `keepsQuery`, the request's query is appended as by `rewrite`.
@@ -137,16 +186,14 @@ extension NginxImporter {
         -> [RoutingTreeNode]?
     {
         guard let path = paths.first, let target = scope.location(for: path), let pass = target.fastCGIPass,
-            paths.allSatisfy({ scope.location(for: $0)?.directive == target.directive })
+            paths.allSatisfy({
+                scope.location(for: $0)?.directive == target.directive && scope.firstRewrite(of: $0) == nil
+            })
         else { return nil }
-        let block: [NginxDirective] = (target.directive.block ?? []).filter { directive in
-            guard directive.name == "rewrite" else { return !directive.testsScriptExistence }
-            let pattern: StringMatchPattern = StringMatchPattern(kind: .regexSearch, text: directive.firstArgument)
-            return paths.contains { pattern.matches($0) != false }
-        }
+        let block: [NginxDirective] = (target.directive.block ?? []).filter { !$0.testsScriptExistence }
         var inner: NginxScope = scope.scope(for: path)
         guard !hasAccessRules(in: inner, missingFrom: scope),
-            !block.contains(where: { ["if", "rewrite", "return", "limit_except"].contains($0.name) }),
+            !block.contains(where: { ["if", "return", "limit_except"].contains($0.name) }),
             !scope.serverScope.peek("if").contains(where: { $0.isAccessCondition && $0.testsCurrentPath })
         else { return nil }
         for directive in block where directive.name == "set" { inner.applySetDirective(directive) }
@@ -154,4 +201,9 @@ extension NginxImporter {
         let steps: [RoutingTreeNode] = fastCGISteps(pass, in: inner, redirect: redirect)
         return applyingLimits(of: scope, to: applyingBodyLimit(of: scope, to: steps))
     }
+}
+
+extension NginxScope {
+    /// The files that a location looks for before its fallback.
+    fileprivate var triedPaths: [String] { tryFilesDirective?.arguments.dropLast() ?? ["$uri", "$uri/"] }
 }

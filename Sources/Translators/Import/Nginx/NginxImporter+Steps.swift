@@ -201,6 +201,7 @@ extension NginxImporter {
         }
         route.origin = directive.origin
         route.comments += directive.comments
+        reportURLFromRequest(in: route, of: directive, scope: scope)
         return route
     }
 
