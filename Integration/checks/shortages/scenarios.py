@@ -200,6 +200,10 @@ def hung_log_disk() -> None:
     check("a reload moves the log away", (reload(node, log=log("moved.log")), is_logged("moved.log")), (200, True))
     node.process.terminate()
     check("the node stops", node.process.wait(PATIENCE), 0)
+    node = start("a", log=log(*(f"disk/{number}/access.log" for number in range(200)), "other.log"))
+    address = node.address("web")
+    check("200 logs on a disk that hangs from the start silence no other", is_logged("other.log"))
+    check("they do not get a thread each", len(os.listdir(f"/proc/{node.process.pid}/task")) < 80)
 
 
 def start_buffering(**listener: object) -> Node:
