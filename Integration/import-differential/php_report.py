@@ -131,10 +131,11 @@ class PHPReport:
             "directories without an index page": before == "403" and request.path.endswith("/"),
             "a POST to an existing file goes to the fallback": before == "405",
             "get 405 for missing files and directories": after == "405" and "script" not in original,
-            "a path after the script gets 404": after == "404" and ".php/" in request.path,
             "directory whose name has a dot get 404": before == "403" and after == "404" and ".jpg/" in request.path,
             "only requests for a backend get 413": before == "413" and "script" not in result,
             "source of PHP scripts is treated as missing": before == "200" and "script" not in original and is_source,
+            "a path after the script gets 404": after == "404" and ".php/" in request.path + original.get("REQUEST_URI", ""),
+            "matches whole segments": request.path == "/admin" and after in ["401", "403"],
             "monitor-uri also matches URLs with a query": request.target.startswith("/up?"),
             "names no .php script gets 404": after == "404" and "script" not in original and before in ["403", "404"],
         }
@@ -162,6 +163,8 @@ class PHPReport:
             aspects &= {"status", "script"}
         if "script" not in result and result["status"] >= "300" and self.mentions("Errors and redirects use built-in bodies"):
             aspects -= {"client cache-control"} | ({"client x-reply", "log $sent_http_x_reply"} if result["status"] >= "400" else set())
+        if result["status"] == "403" and self.mentions("also apply to its own denials"):
+            aspects -= {"body"}
         if request.path == "/up" and self.mentions("has no body or added headers") and self.mentions("and is logged"):
             aspects -= {"client cache-control", "client x-reply", "log"}
         if original["status"] == "404" and "script" not in original and self.mentions("does not check that a script exists"):

@@ -36,7 +36,7 @@ NGINX_LOG_FIELDS = """$remote_addr $remote_user $time_local $time_iso8601 $msec 
 HAPROXY_LOG_FIELDS = """%ci %cp %ST %B %U %r %HM %HU %HP %HQ %HV %f %b %s %rc %Ta %Tt %Tr %Tc %T %tr %Ts %ms %ts %[src]
     %[capture.req.uri] %[capture.req.hdr(1)] %[capture.req.hdr(2)] %[capture.res.hdr(0)] %hr %hs""".split()
 # The fields that are numbers in every line, and so need no quotes in JSON.
-NUMBERS = ["$status", "$body_bytes_sent", "$request_time", "$connection", "%ST", "%B", "%Ta", "%ms"]
+NUMBERS = ["$status", "$body_bytes_sent", "$request_time", "$connection", "%ST", "%B", "%Ta"]
 HAPROXY_CONDITIONS = ["path_beg /admin/", "path_end .php", "path /login", "path_beg /upload/", "method POST", "hdr(x-in) -m found"]
 HAPROXY_RULES = [
     "http-request set-header X-Out %[path]", "http-request del-header X-In", "http-request del-header Cookie", "option forwardfor",

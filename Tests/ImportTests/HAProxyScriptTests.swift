@@ -12,6 +12,7 @@ import Testing
         let imported = try haproxy("\(proxy)\nfcgi-app b\ndocroot /app\nindex index.php\n\(line)")
         #expect(imported.yaml.contains("HTTP_AUTHORIZATION: \"\"") == isWithheld, "\(imported.yaml)")
         if line.contains(" if ") { expect("no script gets this header", in: imported) }
+        expect(#"HTTP_PROXY_AUTHORIZATION: """#, in: imported)
         expect("no PATH_TRANSLATED", in: imported)
     }
 
@@ -19,6 +20,17 @@ import Testing
         let proxy = "listen a\nmode http\nbind :81\nhttp-request redirect location"
         expect("cannot be a whole URL", in: try haproxy("\(proxy) %[req.hdr(referer)]"))
         #expect(try haproxy("\(proxy) %[req.hdr(x-scheme)]://a.example/").remarks.isEmpty)
+    }
+
+    @Test func afterResponseRulesComeLastOrAreReported() throws {
+        let (early, late) = ("http-response set-header X a", "http-after-response set-header X b")
+        let server = "server a 10.0.0.1:80"
+        expect("{set: {X: b}}", in: try haproxy("listen a\nmode http\nbind :81\n\(late)\n\(early)\n\(server)"))
+        let frontend = "defaults\nmode http\nfrontend a\nbind :81\n\(early)\ndefault_backend b"
+        expect(
+            "the frontend's rules for this header last",
+            in: try haproxy("\(frontend)\nbackend b\n\(late)\n\(server)")
+        )
     }
 
     @Test func aMonitorURIPointsToTheReadinessEndpoint() throws {

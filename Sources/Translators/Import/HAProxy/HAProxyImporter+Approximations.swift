@@ -50,6 +50,9 @@ extension HAProxyImporter {
         where lines.contains(where: { line in markers.contains { line.text.contains($0) } }) {
             all.append(difference)
         }
+        if sections.contains(where: { $0.kind == "backend" && $0.lines.contains { $0.keyword.contains("error") } }) {
+            all.append("error pages that all backends of a frontend share also apply to its own denials")
+        }
         if !all.isEmpty { diagnostics.addGeneral("Differences from HAProxy: \(all.joined(separator: "; ")).") }
     }
 }

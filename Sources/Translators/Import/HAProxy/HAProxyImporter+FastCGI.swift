@@ -5,6 +5,11 @@ import ApusConfiguration
 extension HAProxyImporter {
     private typealias Unsupported = ImportedFastCGI.Unsupported
 
+    /// The credentials that HAProxy withholds from scripts unless `pass-header` names them.
+    private static let withheldHeaders: [(header: String, variable: String)] = [
+        ("authorization", "HTTP_AUTHORIZATION"), ("proxy-authorization", "HTTP_PROXY_AUTHORIZATION"),
+    ]
+
     /// Makes a pool speak FastCGI, or removes its backends so that its routes respond with 501.
     func readFastCGI(
         _ section: HAProxySection,
@@ -63,7 +68,9 @@ extension HAProxyImporter {
         var settings: Settings = Settings()
         settings["root"] = .text(RouteMatchBuilder.withoutTrailingSlash(root))
         (settings["scripts"], settings["fallback"]) = (["/**.php"], "off")
-        if !passesAuthorization(app) { settings["params.HTTP_AUTHORIZATION"] = "" }
+        for (header, variable) in Self.withheldHeaders where !passes(header, in: app) {
+            settings[["params", variable]] = ""
+        }
         for line in app.lines {
             switch line.words[0] {
             case "docroot", "index", "acl", "log-stderr", "pass-header", "option", "no": break
@@ -95,15 +102,15 @@ extension HAProxyImporter {
         return settings
     }
 
-    /// Whether all scripts get `Authorization`, which HAProxy withholds unless `pass-header` names it.
-    private func passesAuthorization(_ app: HAProxySection) -> Bool {
-        let passes: [HAProxyLine] = app.lines.filter {
-            $0.keyword == "pass-header" && $0.arguments.first?.lowercased() == "authorization"
+    /// Whether `pass-header` gives a header to all scripts; reports the lines that have a condition.
+    private func passes(_ header: String, in app: HAProxySection) -> Bool {
+        let lines: [HAProxyLine] = app.lines.filter {
+            $0.keyword == "pass-header" && $0.arguments.first?.lowercased() == header
         }
-        guard !passes.contains(where: { $0.arguments.count == 1 }) else { return true }
-        for line in passes {
+        guard !lines.contains(where: { $0.arguments.count == 1 }) else { return true }
+        for line in lines {
             let advice: String =
-                "no script gets this header: send these requests to a pool without fastcgi.params.HTTP_AUTHORIZATION"
+                "no script gets this header: send these requests to a pool that does not empty it in fastcgi.params"
             diagnostics.add(.broken, line.origin, advice)
         }
         return false

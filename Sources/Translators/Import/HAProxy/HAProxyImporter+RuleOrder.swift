@@ -7,20 +7,21 @@ extension HAProxyImporter {
     func reportOrderDependentRules(of frontend: HAProxySection) {
         let own = frontend.lines.inEvaluationOrder.filter(\.isRequestRule)
         reportOrderDependentRules(own + frontend.allLines(withKeyword: "use_backend"), of: frontend, after: [])
+        let changedHeaders: Set<String> = Set(frontend.lines.compactMap { $0.changedHeader(as: "http-response") })
         for line in frontend.allLines(withKeyword: "use_backend") + frontend.allLines(withKeyword: "default_backend") {
             guard let backend = line.arguments.first.flatMap({ backendSectionsByName[$0] }) else { continue }
             let rules = backend.lines.inEvaluationOrder.filter(\.isRequestRule)
             reportOrderDependentRules(rules + backend.allLines(withKeyword: "use-server"), of: backend, after: own)
-            for rule in rules where rule.keyword == "http-request add-header" {
-                guard own.contains(where: { $0.modifiedRequestAttribute == rule.modifiedRequestAttribute }) else {
-                    continue
-                }
-                diagnostics.add(
-                    .changed,
-                    rule.text,
-                    at: rule.position,
-                    "Apus applies the frontend's rules for this header last"
-                )
+            let added: [HAProxyLine] = rules.filter { rule in
+                rule.keyword == "http-request add-header"
+                    && own.contains { $0.modifiedRequestAttribute == rule.modifiedRequestAttribute }
+            }
+            let late: [HAProxyLine] = backend.lines.filter {
+                $0.changedHeader(as: "http-after-response").map(changedHeaders.contains) == true
+            }
+            for rule in added + late {
+                let severity: ImportDiagnostic.Severity = rule.removesHeader ? .unprotected : .changed
+                diagnostics.add(severity, rule.origin, "Apus applies the frontend's rules for this header last")
             }
         }
     }
@@ -67,6 +68,11 @@ extension HAProxyLine {
         if keyword == "http-request return" { return word(after: "status")?.hasPrefix("4") == true }
         return deniesClients && !keyword.hasSuffix("redirect") || keyword == "http-request allow"
             || keyword.hasSuffix("del-header")
+    }
+
+    /// The lowercase name of the header that the line changes, if it is a rule of this kind.
+    fileprivate func changedHeader(as kind: String) -> String? {
+        words[0] == kind && keyword.hasSuffix("-header") ? arguments.first?.lowercased() : nil
     }
 
     fileprivate var isRequestRule: Bool { ["http-request", "redirect"].contains(words.first) }

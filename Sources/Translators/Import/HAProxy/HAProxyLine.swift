@@ -264,7 +264,7 @@ extension [HAProxyLine] {
             case "tcp-request session": 1
             case "tcp-request content": 2
             case "redirect": 4
-            default: 3
+            default: line.words[0] == "http-after-response" ? 5 : 3
             }
         }
         return enumerated().sorted {
