@@ -1,4 +1,5 @@
-"""Mounts a directory with FUSE. Reads hang while the file STATE/hang exists, and create STATE/hung.
+"""Mounts a directory with FUSE. Reads hang while the file STATE/hang exists, and opens while STATE/hang-open does.
+Both then create STATE/hung.
 
 usage: filesystem.py SOURCE MOUNT-POINT STATE
 """
@@ -20,6 +21,12 @@ class HangingFileSystem(Operations):
         status = (source / path[1:]).stat()
         return {key: getattr(status, key) for key in ("st_mode", "st_size", "st_mtime", "st_nlink")}
 
+    def open(self, path: str, flags: int) -> int:
+        while (state / "hang-open").exists():
+            (state / "hung").touch()
+            time.sleep(0.05)
+        return 0
+
     def read(self, path, size, offset, fh):
         if (state / "hang").exists():
             # A repeated read stands for cached data that the client must validate with the server again.
@@ -32,4 +39,4 @@ class HangingFileSystem(Operations):
             return file.read(size)
 
 
-FUSE(HangingFileSystem(), str(mount_point), foreground=True, direct_io=True)
+FUSE(HangingFileSystem(), str(mount_point), foreground=True, direct_io=True, entry_timeout=600)
