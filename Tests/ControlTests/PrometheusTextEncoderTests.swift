@@ -71,6 +71,13 @@ struct PrometheusTextEncoderTests {
         #expect(render(.doubleGauge("x", "h") { $0 }, [([], value)]) == "# HELP x h\n# TYPE x gauge\nx \(text)\n")
     }
 
+    @Test("thousands of samples keep their order and digits")
+    func manySamples() {
+        let values = Array(-1_001...9_000) + [.min, .max, 10_000_000_000]
+        let text = render(.gauge("x", "h") { $0 }, values.map { ([.init("n", "\($0)")], $0) })
+        #expect(text == "# HELP x h\n# TYPE x gauge\n" + values.map { "x{n=\"\($0)\"} \($0)\n" }.joined())
+    }
+
     @Test("a family without samples is left out")
     func empty() {
         #expect(render(.gauge("x", "h") { _ in nil }, [([], 1)]).isEmpty)

@@ -28,6 +28,7 @@ extension NodeMetricCatalog {
     }
 
     static func activeFamilies(_ pools: [([Label], PoolReport)]) -> [MetricFamily] {
+        let pools: [([Label], PoolReport)] = pools.filter { $0.1.active != nil }
         let chosen: [([Label], PoolReport)] = pools.compactMap { labels, pool in
             pool.active?.backend.map {
                 (labels + [Label("backend", $0), Label("reason", pool.active?.reason ?? "")], pool)

@@ -96,7 +96,7 @@ extension MetricFamily {
     /// Builds a family for each metric definition, in order, adding each record's labels to its samples.
     package static func makeFamilies<Record>(
         _ definitions: [MetricDefinition<Record>],
-        _ records: [(labels: [MetricLabel], record: Record)]
+        _ records: [([MetricLabel], Record)]
     ) -> [MetricFamily] {
         var families: [MetricFamily] = definitions.map { $0.emptyFamily() }
         // The records are the outer loop, because they are large and each visit copies one.

@@ -1,4 +1,4 @@
-import Base
+import HTTPWire
 import NIOCore
 
 /// Prometheus' text exposition format, version 0.0.4.
@@ -11,12 +11,14 @@ enum PrometheusTextEncoder {
     /// Renders the metric families that have samples, in the given order.
     static func render(_ families: [MetricFamily]) -> ByteBuffer {
         var parts: [[UInt8]] = []
-        for family in families where !family.lines.isEmpty {
+        for family in families {
+            let chunks: [[UInt8]] = family.chunks
+            guard !chunks.isEmpty else { continue }
             var head: [UInt8] = []
-            head.append(utf8: "# HELP \(family.name) ")
+            head.append(text: "# HELP \(family.name) ")
             append(escaping: family.help, includingQuotes: false, to: &head)
-            head.append(utf8: "\n# TYPE \(family.name) \(family.kind.rawValue)\n")
-            parts += [head, family.lines]
+            head.append(text: "\n# TYPE \(family.name) \(family.kind.rawValue)\n")
+            parts += [head] + chunks
         }
         var text: ByteBuffer = ByteBufferAllocator().buffer(capacity: parts.reduce(0) { $0 + $1.count })
         for part in parts { text.writeBytes(part) }

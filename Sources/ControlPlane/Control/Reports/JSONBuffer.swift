@@ -1,4 +1,5 @@
 import Base
+import HTTPWire
 
 /// An output buffer for JSON that sorts object keys and escapes terminal control characters.
 struct JSONBuffer {
@@ -74,6 +75,13 @@ struct JSONBuffer {
     /// Sorts an object's members by key and closes the object.
     private mutating func endObject(_ object: OpenContainer) {
         endMember()
+        if members.count - object.firstMemberIndex > 1 { sortMembers(of: object) }
+        members.removeLast(members.count - object.firstMemberIndex)
+        bytes.append(UInt8(ascii: "}"))
+    }
+
+    /// Rewrites an object's members in the order of their keys, with commas between them.
+    private mutating func sortMembers(of object: OpenContainer) {
         let text: [UInt8] = Array(bytes[object.startOffset...])
         bytes.removeLast(text.count - 1)
         text.withUnsafeBufferPointer { text in
@@ -89,8 +97,6 @@ struct JSONBuffer {
                 bytes += part(members[index].start, members[index].end)
             }
         }
-        members.removeLast(members.count - object.firstMemberIndex)
-        bytes.append(UInt8(ascii: "}"))
     }
 
     // MARK: Values
@@ -134,8 +140,10 @@ struct JSONBuffer {
         }
     }
 
+    mutating func append(_ number: Int) { bytes.append(decimal: number) }
+
     mutating func append(_ number: some BinaryInteger & CustomStringConvertible) {
-        bytes.append(utf8: number.description)
+        bytes.append(text: number.description)
     }
 
     /// Appends a number.
@@ -149,7 +157,7 @@ struct JSONBuffer {
             )
         }
         let digits = number.description
-        bytes.append(utf8: digits)
+        bytes.append(text: digits)
         if digits.hasSuffix(".0") { bytes.removeLast(2) }
     }
 }

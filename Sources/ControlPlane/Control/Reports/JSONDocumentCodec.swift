@@ -1,7 +1,9 @@
 /// Encodes canonical JSON, with sorted keys and a trailing line feed, and decodes JSON.
 enum JSONDocumentCodec {
     static func encode(_ value: some Encodable) throws -> [UInt8] {
-        try JSONWriter.bytes(of: value, includesTrafficStats: value is any TrafficStatsDocument) + [UInt8(ascii: "\n")]
+        var bytes: [UInt8] = try JSONWriter.bytes(of: value, includesTrafficStats: value is any TrafficStatsDocument)
+        bytes.append(UInt8(ascii: "\n"))
+        return bytes
     }
 
     /// Decodes a value, or throws `DecodingError`.

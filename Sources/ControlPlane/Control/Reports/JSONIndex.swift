@@ -24,6 +24,8 @@ struct JSONIndex {
     init?(_ bytes: [UInt8]) {
         guard bytes.count < Int32.max else { return nil }
         self.bytes = bytes
+        // Reports have about seven bytes for each token.
+        tokens.reserveCapacity(bytes.count / 6)
         guard addValue(depth: 0), skipWhitespace() == nil else { return nil }
     }
 

@@ -1,4 +1,5 @@
 import Base
+import HTTPWire
 
 /// Text in aligned columns, for terminals.
 package struct TextTable: Sendable {
@@ -32,7 +33,7 @@ package struct TextTable: Sendable {
                 let padding: Int = widths[index] - Self.width(of: cell)
                 let before: Int = columns[index].alignment == .left ? 0 : padding
                 line.append(contentsOf: repeatElement(space, count: before))
-                line.append(utf8: cell)
+                line.append(text: cell)
                 line.append(contentsOf: repeatElement(space, count: padding - before + 2))
             }
             while line.last == space { line.removeLast() }
