@@ -16,7 +16,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
     package init(arrayLiteral elements: Element...) { self.init(elements) }
 
     package var startIndex: Int { 0 }
-    package var endIndex: Int { chunks.last.map { (chunks.count - 1) * Self.chunkSize + $0.count } ?? 0 }
+    package private(set) var endIndex: Int = 0
 
     package subscript(index: Int) -> Element {
         get { chunks[index / Self.chunkSize][index % Self.chunkSize] }
@@ -31,6 +31,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
     private mutating func append(_ element: Element) {
         if endIndex % Self.chunkSize == 0 { chunks.append([]) }
         chunks[chunks.count - 1].append(element)
+        endIndex += 1
     }
 
     /// Keeps only the first `count` elements.
@@ -38,6 +39,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
         while endIndex > count {
             chunks[chunks.count - 1].removeLast()
             if chunks[chunks.count - 1].isEmpty { chunks.removeLast() }
+            endIndex -= 1
         }
     }
 
