@@ -143,8 +143,9 @@ extension SocketConnection {
     /// Sends a part of a file as far as the kernel accepts it, without copying it.
     func sendNow(_ file: OpenFile, _ byteRange: Range<Int>) -> SendFileResult {
         assert(self.loop.isOnLoopThread)
-        self.flush()
         self.sendBatchedWriteIfAny()
+        // A segment of its own for the head pays only if the client can process it during a long transfer.
+        if self.needsFlush { self.sendQueued(isMoreComing: byteRange.count <= 128 << 10) }
         guard self.acceptsWrites, !self.isConnecting else { return .full }
         guard self.output.queue.isEmpty, !self.output.isSendBufferFull else { return self.pauseSendFileUntilWritable() }
         // The kernel may enlarge the send buffer during a call, and a budget is checked only between calls.
@@ -171,9 +172,9 @@ extension SocketConnection {
     }
 
     /// Sends queued bytes as far as the kernel accepts them.
-    func sendQueued() {
-        // MSG_MORE lets the last bytes share a segment with the FIN, which follows immediately.
-        let flags = self.output.pendingClose == .none ? 0 : CInt(MSG_MORE)
+    func sendQueued(isMoreComing: Bool = false) {
+        // MSG_MORE lets the last bytes share a segment with the file or the FIN that follows immediately.
+        let flags = self.output.pendingClose == .none && !isMoreComing ? 0 : CInt(MSG_MORE)
         while !self.output.queue.isEmpty {
             guard self.permit == nil || self.checkPermit() else { return }
             self.limitSendBuffer(before: self.output.queue.byteCount)
