@@ -121,6 +121,7 @@ final class ImportDiagnosticCollector {
     ///
     /// Returns comments for the generated file, one per distinct piece of advice.
     func recordAndMakeYAMLComments(for diagnostics: [ImportDiagnostic]) -> [String] {
+        guard !diagnostics.isEmpty else { return [] }
         let diagnostics = diagnostics.map(\.countingLostCookieFlags.withTruncatedDirective)
         for diagnostic in diagnostics where seenDiagnostics.insert(diagnostic).inserted {
             recordedDiagnostics.append(diagnostic)

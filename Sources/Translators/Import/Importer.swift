@@ -133,6 +133,15 @@ package struct Importer {
             }.map(\.element)
     }
 
+    /// Sorts by severity; a directive with a caveat is not also listed under "nothing to do".
+    private static func sortedForReport(_ all: [ImportDiagnostic]) -> [ImportDiagnostic] {
+        let reported: Set<String> = Set(
+            all.filter { $0.severity != .unneeded }.map { "\($0.position) \($0.directive)" }
+        )
+        return all.filter { $0.severity != .unneeded || !reported.contains("\($0.position) \($0.directive)") }
+            .enumerated().sorted { ($0.element.severity, $0.offset) < ($1.element.severity, $1.offset) }.map(\.element)
+    }
+
     private func readSourceFile(_ path: String) throws(Failure) -> SourceFile {
         let bytes: [UInt8]
         do throws(ConfigurationFileReadError) {

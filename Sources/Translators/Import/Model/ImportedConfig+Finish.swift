@@ -12,12 +12,12 @@ extension ImportedConfig {
     /// If all routes to a pool have the same value, the importer sets it once on the pool instead.
     private static let hoistablePoolSettings = ["timeouts.response", "timeouts.idle", "timeouts.tunnel", "retries"]
     /// The settings that the importer moves from routes to their listener if the routes have the same value.
-    private static let hoistableListenerSettings =
+    fileprivate static let hoistableListenerSettings =
         ["limits.body_size", "timeouts.body", "rate_limit", "client_limit"] + [
             "error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules",
         ]
     /// The listener keys that also affect static file routes.
-    private static let listenerKeysAffectingStaticFiles: Set = [
+    fileprivate static let listenerKeysAffectingStaticFiles: Set = [
         "rate_limit", "client_limit", "error_pages", "compression",
     ]
 
@@ -59,8 +59,8 @@ extension ImportedConfig {
         }
         mergeDualStackListeners()
         restrictIPv6OnlyListeners()
-        for key in Self.hoistablePoolSettings { hoistRouteSettingToPools(key) }
-        for key in Self.hoistableListenerSettings { hoistRouteSettingToListeners(key) }
+        hoistRouteSettingsToPools()
+        for index in listeners.indices { listeners[index].hoistRouteSettings() }
         removeIneffectivePoolKeys()
         if settings["admin"] == nil, listeners.contains(where: { $0.address.hasSuffix(":9901") }) {
             settings["admin.address"] = "127.0.0.1:9902"
@@ -123,38 +123,41 @@ extension ImportedConfig {
         removePools(named: missing)
     }
 
-    private mutating func hoistRouteSettingToPools(_ key: String) {
+    private mutating func hoistRouteSettingsToPools() {
         var routesByPools: [[String]: [(listener: Int, route: Int)]] = [:]
         for listener in listeners.indices {
             for (index, route) in listeners[listener].routes.enumerated() {
                 routesByPools[route.poolNames, default: []].append((listener, index))
             }
         }
-        for index in pools.indices where pools[index].settings[key] == nil {
-            let routes: [(listener: Int, route: Int)] = routesByPools[[pools[index].name]] ?? []
-            let values: [Setting?] = routes.map { listeners[$0.listener].routes[$0.route].settings[key] }
-            guard let first = values.first, let value = first, values.allSatisfy({ $0 == value }) else { continue }
-            pools[index].settings[key] = value
-            for (listener, route) in routes { listeners[listener].routes[route].settings[key] = nil }
+        for index in pools.indices {
+            guard let routes = routesByPools[[pools[index].name]], let first = routes.first else { continue }
+            for key in Self.hoistablePoolSettings where pools[index].settings[key] == nil {
+                guard let value = listeners[first.listener].routes[first.route].settings[key],
+                    routes.dropFirst().allSatisfy({ listeners[$0.listener].routes[$0.route].settings[key] == value })
+                else { continue }
+                pools[index].settings[key] = value
+                for (listener, route) in routes { listeners[listener].routes[route].settings[key] = nil }
+            }
         }
     }
+}
 
-    private mutating func hoistRouteSettingToListeners(_ key: String) {
-        for index in listeners.indices where listeners[index].settings[key] == nil {
-            let routes = listeners[index].routes
-            let values = routes.filter {
-                $0.isProxied || Self.listenerKeysAffectingStaticFiles.contains(key) && $0.actionSettings["files"] != nil
-            }
-            .map { $0.settings[key] }
-            guard let first = values.first, let value = first, values.allSatisfy({ $0 == value }) else { continue }
+extension ImportedConfig.Listener {
+    fileprivate mutating func hoistRouteSettings() {
+        let proxied: [Int] = routes.indices.filter { routes[$0].isProxied }
+        let serving: [Int] = routes.indices.filter { routes[$0].isProxied || routes[$0].actionSettings["files"] != nil }
+        for key in ImportedConfig.hoistableListenerSettings where settings[key] == nil {
+            let affected: [Int] = ImportedConfig.listenerKeysAffectingStaticFiles.contains(key) ? serving : proxied
+            guard let first = affected.first, let value = routes[first].settings[key],
+                affected.allSatisfy({ routes[$0].settings[key] == value })
+            else { continue }
             // Move `response_rules` from the routes to the listener only if they merely remove headers or every route
             // proxies. On a listener, they would also affect responses that Apus generates.
             let isForAll = key != "response_rules" || value.elements.allSatisfy(\.onlyRemovesHeaders)
-            guard isForAll || routes.allSatisfy(\.isProxied) else { continue }
-            listeners[index].settings[key] = value
-            for route in routes.indices where routes[route].settings[key] == value {
-                listeners[index].routes[route].settings[key] = nil
-            }
+            guard isForAll || proxied.count == routes.count else { continue }
+            settings[key] = value
+            for route in routes.indices where routes[route].settings[key] == value { routes[route].settings[key] = nil }
         }
     }
 }

@@ -90,7 +90,8 @@ struct SettingRangeAdjuster {
 
     /// Adjusts one section, and returns the comments for the generated file.
     private func adjust(_ settings: inout Settings, to limits: [Limit] = Self.limits, keyPrefix: String) -> [String] {
-        adjustRateLimits(in: &settings, keyPrefix: keyPrefix + "rate_limit.")
+        guard !settings.isEmpty else { return [] }
+        return adjustRateLimits(in: &settings, keyPrefix: keyPrefix + "rate_limit.")
             + limits.compactMap { key, limit in
                 guard let old = settings[key]?.text, let new = limit.replacement(for: old)?.text else { return nil }
                 settings[key] = .text(new)

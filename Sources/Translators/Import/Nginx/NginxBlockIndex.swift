@@ -6,10 +6,12 @@ final class NginxBlockIndex {
     let directivesByName: [String: [NginxDirective]]
     private let block: [NginxDirective]
     /// The distinct directive names, in order of first occurrence.
-    private let names: [String]
-    private(set) lazy var namesForHTTP: [String] = names.filter { NginxDirectiveTable.proxyTwin(of: $0) == nil }
-    /// The names, with each `fastcgi_` directive under that of its `proxy_` twin.
-    private(set) lazy var namesForFastCGI: [String] = names.map { NginxDirectiveTable.proxyTwin(of: $0) ?? $0 }
+    let names: [String]
+    /// The names of the directives that correspond to one Apus setting.
+    private(set) lazy var mappedNames: [String] = names.filter { NginxDirectiveTable.mappedNames.contains($0) }
+    /// The same, with each `fastcgi_` directive under the name of its `proxy_` twin.
+    private(set) lazy var mappedNamesForFastCGI: [String] = names.map { NginxDirectiveTable.proxyTwin(of: $0) ?? $0 }
+        .filter { NginxDirectiveTable.mappedNames.contains($0) }
     private(set) lazy var restrictionNames: [String] = names.filter {
         directivesByName[$0]?.last?.isUnsupportedRestriction == true
     }
@@ -68,8 +70,8 @@ final class NginxBlockIndex {
         var (byName, names, addressRules): ([String: [NginxDirective]], [String], [NginxDirective]) = ([:], [], [])
         var root: NginxDirective?
         for directive in block {
-            if byName[directive.name] == nil { names.append(directive.name) }
             byName[directive.name, default: []].append(directive)
+            if byName.count > names.count { names.append(directive.name) }
             if directive.name == "allow" || directive.name == "deny" { addressRules.append(directive) }
             if directive.name == "root" || directive.name == "alias" { root = directive }
         }

@@ -44,7 +44,7 @@ extension NginxDirective {
     ]
 
     fileprivate var unreadArguments: [String] {
-        let name: String = NginxDirectiveTable.proxyTwin(of: name) ?? name
+        let name: String = ArgumentSyntax.nginx[name] == nil ? NginxDirectiveTable.proxyTwin(of: name) ?? name : name
         return ArgumentSyntax.nginx[name, default: .oneArgument].unread(
             of: arguments,
             under: NginxDirectiveTable.rulesByDirective[name] ?? NginxDirectiveTable.upstreamRules[name]

@@ -20,6 +20,7 @@ extension NginxImporter {
         defaultServer: NginxScope,
         usesProxyProtocol: Bool
     ) -> Bool {
+        guard !outer.occurrences("set_real_ip_from").isEmpty else { return !usesProxyProtocol }
         let scope: NginxScope = outer.entering(block.block ?? [])
         guard let networks = scope.realIPNetworks, networks == defaultServer.realIPNetworks else { return false }
         let header: String =
@@ -69,8 +70,10 @@ extension NginxImporter {
             if used.arguments == directive.arguments { directive.receipt.consume() }
         }
         let comments: [String] = Self.listenerWideDirectives.compactMap { name, effect in
-            guard block.name == "server" || directives.contains(where: { $0.name == name }),
-                Set(scope.allDirectives(name).map(\.text)) != Set(defaultServer.allDirectives(name).map(\.text))
+            guard !outer.occurrences(name).isEmpty,
+                block.name == "server" || directives.contains(where: { $0.name == name }),
+                case let (own, used) = (scope.allDirectives(name), defaultServer.allDirectives(name)), own != used,
+                Set(own.map(\.text)) != Set(used.map(\.text))
             else { return nil }
             let advice: String =
                 "Apus applies the default server's value to this \(block.name) too, so \(effect): use a separate listener"

@@ -254,7 +254,7 @@ extension NginxImporter {
         let defaults: [String: String] = [
             "timeouts.connect": "60s", "request_buffering": "on", "abort_on_close": "off",
         ]
-        for name in Set(first.directiveNames + scope.directiveNames).sorted() {
+        for name in Set(first.mappedNames + scope.mappedNames).sorted() {
             guard case .mappedKey(.pool, let key, let converter)? = NginxDirectiveTable.rulesByDirective[name] else {
                 continue
             }

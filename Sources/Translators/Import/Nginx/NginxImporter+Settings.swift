@@ -26,7 +26,11 @@ extension NginxImporter {
         addErrorPages(to: &settings, in: scope)
         if !target.isFastCGI { addDefaultProxyRedirect(to: &settings, in: scope, target: target) }
         let mayRetry = pool.flatMap { importedConfig.pool(named: $0) }.map(mayHaveMultipleBackends) ?? true
-        settings["retries"] = retrySetting(in: scope, responseTimeout: mayRetry ? settings["timeouts.response"] : nil)
+        settings["retries"] = retrySetting(
+            in: scope,
+            attempts: settings["retries.attempts"],
+            responseTimeout: mayRetry ? settings["timeouts.response"] : nil
+        )
         if let limit = rateLimitSetting(in: scope) { settings["rate_limit"] = limit }
         settings["client_limit"] = clientLimitSetting(in: scope)
         settings["mirror"] = mirrorSetting(in: scope)
@@ -42,7 +46,7 @@ extension NginxImporter {
     ) -> Settings {
         var settings = Settings()
         var seen: Set<String> = []
-        for name in scope.directiveNames where seen.insert(name).inserted {
+        for name in scope.mappedNames where seen.insert(name).inserted {
             guard case .mappedKey(targetSection, let path, let conversion)? = ruleForDirective(name),
                 let last = scope.lastDirective(name)
             else {
@@ -65,7 +69,7 @@ extension NginxImporter {
     /// The retry policy.
     ///
     /// `responseTimeout` is the response timeout, or nil if there is no other backend to try.
-    private func retrySetting(in scope: NginxScope, responseTimeout: Setting?) -> Setting? {
+    private func retrySetting(in scope: NginxScope, attempts: Setting?, responseTimeout: Setting?) -> Setting? {
         let directive = scope.lastDirective("proxy_next_upstream") ?? scope.lastDirective("grpc_next_upstream")
         let reasons = directive?.arguments ?? ["error", "timeout"]
         if reasons.first == "off" { return "off" }
@@ -74,8 +78,8 @@ extension NginxImporter {
         if !statuses.isEmpty {
             settings["on"] = .list(["connect_failure", "reset"] + statuses.map { .text($0) })
         }
-        if let tries = directlyMappedSettings(for: .route, in: scope)["retries.attempts"] {
-            settings["attempts"] = tries
+        if let attempts {
+            settings["attempts"] = attempts
             let limit =
                 scope.lastDirective("proxy_next_upstream_tries") ?? scope.lastDirective("grpc_next_upstream_tries")
             if let limit, Int(limit.firstArgument) ?? 0 > DirectiveValueConverter.maxAttemptsPerRequest {

@@ -123,7 +123,8 @@ final class NginxImporter {
     /// Reports unknown directives at any depth, including the blocks for which no route is generated.
     private func reportUnknownDirectives(in block: [NginxDirective]) {
         _ = reportUnsupportedDirectives(block.filter { NginxDirectiveTable.rule(for: $0.name) == nil })
-        for directive in block where ["server", "location", "if", "limit_except"].contains(directive.name) {
+        for directive in block
+        where directive.block != nil && ["server", "location", "if", "limit_except"].contains(directive.name) {
             reportUnknownDirectives(in: directive.block ?? [])
         }
     }
@@ -139,8 +140,10 @@ final class NginxImporter {
     {
         diagnostics.recordAndMakeYAMLComments(
             for: block.compactMap { directive in
+                let rule: DirectiveImportRule? = ruleForDirective(directive.name)
+                if case .handled? = rule { return nil }
                 let diagnostic = DirectiveImportRule.diagnostic(
-                    for: ruleForDirective(directive.name),
+                    for: rule,
                     directive: directive.text,
                     arguments: directive.arguments,
                     at: directive.position
@@ -148,7 +151,7 @@ final class NginxImporter {
                 if diagnostic != nil { directive.receipt.consume() }
                 // Do not warn about an unsupported directive that is set to `off`, since the feature is off in Apus
                 // too. A `byArguments` rule has already taken `off` into account, so keep its diagnostic.
-                if case .byArguments? = ruleForDirective(directive.name) { return diagnostic }
+                if case .byArguments? = rule { return diagnostic }
                 return directive.arguments == ["off"] && diagnostic?.severity != .unneeded ? nil : diagnostic
             }
         )

@@ -139,6 +139,7 @@ struct NginxLocation {
     /// The locations sorted so that the first match wins.
     static func sortedByPrecedence(_ directives: [NginxDirective]) -> [Self] {
         var locations = directives.filter { $0.name == "location" }.map(Self.init).filter { $0.kind != .named }
+        guard locations.count > 1 else { return locations }
         let first = locations.filter { $0.kind == .priorityPrefix }.map(\.pathPattern)
         // A `^~` location sorts before regex locations. Give the same rank to any longer prefix under it, so that the
         // longest prefix still wins.

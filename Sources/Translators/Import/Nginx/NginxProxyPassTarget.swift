@@ -18,9 +18,10 @@ struct NginxProxyPassTarget {
     /// Returns nil if the host depends on the request.
     init?(_ text: String, isGRPC: Bool) {
         self.isGRPC = isGRPC
-        let parts = text.split(separator: "://", maxSplits: 1).map(String.init)
-        let rest = parts.last ?? ""
-        usesTLS = parts.count == 2 && ["https", "grpcs"].contains(parts[0])
+        let scheme: Substring = text.prefix { $0 != ":" }
+        let hasScheme: Bool = text[scheme.endIndex...].hasPrefix("://")
+        let rest: String = hasScheme ? String(text[scheme.endIndex...].dropFirst("://".count)) : text
+        usesTLS = hasScheme && (scheme == "https" || scheme == "grpcs")
         if rest.hasPrefix("unix:") {
             let socket = rest.dropFirst(5).split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
             authority = "unix:" + (socket.first ?? "")

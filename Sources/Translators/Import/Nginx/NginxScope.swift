@@ -162,7 +162,10 @@ struct NginxScope {
     var rootDirective: NginxDirective? { blockIndexes.last { $0.rootDirective != nil }?.rootDirective }
 
     /// The names of the directives in all enclosing blocks, outermost first.
-    var directiveNames: [String] { blockIndexes.flatMap { readsFastCGI ? $0.namesForFastCGI : $0.namesForHTTP } }
+    var directiveNames: [String] { blockIndexes.flatMap { $0.names } }
+
+    /// Those of the names that correspond to one Apus setting, as `proxy_` directives for any kind of backend.
+    var mappedNames: [String] { blockIndexes.flatMap { readsFastCGI ? $0.mappedNamesForFastCGI : $0.mappedNames } }
 
     /// The names of the directives in all enclosing blocks that may be unsupported access restrictions.
     var restrictionNames: [String] { blockIndexes.flatMap { $0.restrictionNames } }

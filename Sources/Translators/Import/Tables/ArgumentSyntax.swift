@@ -58,7 +58,7 @@ struct ArgumentSyntax {
         "server": "1 weight= max_conns= backup down drain max_fails= fail_timeout= slow_start= service= resolve",
         "rewrite": "2 last break redirect permanent", "add_header": "2 always", "access_log": "2 buffer= flush=",
         "limit_req": "0 zone= burst= delay= nodelay", "limit_req_zone": "1 zone= rate= sync",
-        "limit_conn_zone": "1 zone=",
+        "limit_conn_zone": "1 zone=", "fastcgi_param": "2 if_not_empty",
         "ssl_protocols, proxy_ssl_protocols": "0 TLSv1.2 TLSv1.3", "ssl_verify_client": "0 on off optional",
         "proxy_next_upstream, grpc_next_upstream": "0 on off error timeout non_idempotent "
             + "http_403 http_404 http_429 http_500 http_502 http_503 http_504",

@@ -193,7 +193,7 @@ extension NginxDirectiveTable {
         ("proxy_cache_purge", .notImported("run apus purge, or send Cache-Group-Invalidation from the backend")),
         ("proxy_cache_", .unneeded("request collapsing, revalidation and admission are built into the cache")),
         ("proxy_store", ruleUnlessDirectiveIsOff(.notImported(cacheAdvice))),
-        ("fastcgi_param", .handled), ("fastcgi_index", .handled), ("fastcgi_split_path_info", .handled),
+        ("fastcgi_index", .handled), ("fastcgi_split_path_info", .handled),
         ("fastcgi_pass_request_", .handled),
         ("fastcgi_keep_conn", .unneeded("an idle connection would occupy a worker")),
         ("fastcgi_catch_stderr", .notImported("standard error is logged, and never fails a request")),

@@ -41,6 +41,13 @@ enum NginxDirectiveTable {
         .merging(unneededDirectiveRules) { $1 }
         .merging(unsupportedDirectiveRules) { $1 }
 
+    /// The directives that correspond to one Apus setting, in any block.
+    static let mappedNames: Set<String> = Set(
+        [rulesByDirective, upstreamRules].joined().compactMap { name, rule in
+            if case .mappedKey = rule { name } else { nil }
+        }
+    )
+
     /// Directives that have dedicated import code.
     private static let handledDirectives = [
         "http", "server", "location", "upstream", "events", "stream", "if", "map", "geo", "set", "split_clients",
@@ -48,7 +55,8 @@ enum NginxDirectiveTable {
         "return", "rewrite", "break", "listen", "server_name", "root", "alias", "index", "try_files", "default_type",
         "types", "internal", "gzip_static", "zstd_static", "etag", "satisfy", "allow", "deny", "limit_except", "match",
         // Directives that produce a location's response.
-        "proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass", "autoindex",
+        "proxy_pass", "grpc_pass", "fastcgi_pass", "fastcgi_param", "uwsgi_pass", "scgi_pass", "memcached_pass",
+        "autoindex",
         "dav_methods",
         "empty_gif", "random_index", "image_filter", "perl", "stub_status", "api", "status",
         "content_by_lua_block", "content_by_lua_file", "js_content",
