@@ -30,14 +30,7 @@ enum LocationRewriter {
         }
         context.clientUsesTLS = exchange.connection.client.isSecure
         context.backendUsesTLS = pool.shared.tls != nil
-        let hosts = exchange.requestHead?.withUnsafeReadableBytes {
-            HeaderLines.joinedValues(of: "x-forwarded-host", in: $0)
-        }
-        context.requestedHost = hosts.map { Array($0.prefix { $0 != UInt8(ascii: ",") }) } ?? []
-        let port = exchange.requestHead?.withUnsafeReadableBytes {
-            HeaderLines.joinedValues(of: "x-forwarded-port", in: $0)
-        }
-        context.listenerPort = port.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
+        exchange.requestHead?.withUnsafeReadableBytes { self.readHostAndPort(in: $0, into: &context) }
         context.backendPort = origin?.port
         guard let head = rewrite.rewriteHead(rawHead, for: context) else { return nil }
         let limits = HeadLimits(headerSize: head.count + 1, headerCount: ResponseReader.headLimits.headerCount)
@@ -49,6 +42,23 @@ enum LocationRewriter {
             return nil
         }
         return head
+    }
+
+    /// Takes the first forwarded host, and the forwarded port if there is only one, from the head sent to the backend.
+    private static func readHostAndPort(
+        in head: UnsafeRawBufferPointer,
+        into context: inout ResponseURLRewrite.RequestContext
+    ) {
+        var (hasHost, hasPort): (Bool, Bool) = (false, false)
+        for line in HeaderLines(head) {
+            if !hasHost, line.isNamed("x-forwarded-host") {
+                context.requestedHost = Array(line.value.prefix { $0 != UInt8(ascii: ",") })
+                hasHost = true
+            } else if line.isNamed("x-forwarded-port") {
+                context.listenerPort = hasPort ? nil : Int(String(decoding: line.value, as: UTF8.self))
+                hasPort = true
+            }
+        }
     }
 }
 
