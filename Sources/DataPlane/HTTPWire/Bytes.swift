@@ -84,6 +84,19 @@ package enum ASCII {
         return true
     }
 
+    /// Returns the text in lower case; nil if it is not ASCII.
+    package static func lowercased(ifASCII text: UnsafeRawBufferPointer) -> [UInt8]? {
+        var allBits: UInt8 = 0
+        let result = [UInt8](unsafeUninitializedCapacity: text.count) { bytes, count in
+            for index in 0..<text.count {
+                allBits |= text[index]
+                bytes[index] = lowercased(text[index])
+            }
+            count = text.count
+        }
+        return allBits < 0x80 ? result : nil
+    }
+
     /// Lowercases an ASCII letter and leaves other bytes unchanged.
     @inline(__always)
     package static func lowercased(_ byte: UInt8) -> UInt8 { byte &- 0x41 < 26 ? byte | 0x20 : byte }

@@ -71,6 +71,8 @@ final class LenientPath: Sendable {
         if subject.path.last == Self.slash {
             return self.matchesIgnoringCase(Subject(subject.path.dropLast()), context) ? .finalSlash : nil
         }
+        // Any other condition that matches with an added slash has already matched without it.
+        guard self.isRegex || self.start.last == Self.slash else { return nil }
         // A regex such as `.*/` is about directories in general, and would match every path with a slash added.
         if let names = self.outline?.directoryNames,
             !names.contains(subject.folded.reversed().prefix(while: \.isLetterOrDigit).reversed())
@@ -125,7 +127,7 @@ final class LenientPath: Sendable {
     }
 
     static func folded(_ path: [UInt8]) -> [UInt8] {
-        guard path.contains(where: { $0 >= 0x80 }) else { return path.map(ASCII.lowercased) }
+        if let ascii = path.withUnsafeBytes(ASCII.lowercased(ifASCII:)) { return ascii }
         return Array(String(decoding: path, as: UTF8.self).uppercased().lowercased().utf8)
     }
 

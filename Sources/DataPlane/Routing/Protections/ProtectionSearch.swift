@@ -40,7 +40,8 @@ package struct ProtectionSearch {
         let rank: Int
         let index: Int
 
-        var route: Route { self.group.routes[self.index] }
+        /// Read in place, because a copy retains dozens of references.
+        var route: Route { _read { yield self.group.routes[self.index] } }
         var compiled: CompiledRoute { self.group.routeIndex.routes[self.index] }
         var protection: Route.Protection? { self.group.protections?.protections[self.index] }
         var mayHide: Bool { self.group.protections?.mayHide[self.index] == true }
