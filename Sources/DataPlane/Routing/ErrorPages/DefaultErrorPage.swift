@@ -88,6 +88,7 @@ package enum DefaultErrorPage {
 
     private static func escaped(_ text: String, for context: TemplateEscapingContext) -> String {
         var output: [UInt8] = []
+        output.reserveCapacity(text.utf8.count)
         context.write(text.utf8, .text, to: &output)
         return String(decoding: output, as: UTF8.self)
     }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import HTTPWire
 
 /// The context in which a template is used, which determines how variables are escaped.
 ///
@@ -88,7 +89,7 @@ package enum TemplateEscapingContext: Sendable, Equatable {
         case .uri, .path: self.writeURI(value, encoding, to: &output)
         case .query: for byte in value { Self.writeQueryByte(byte, encoding, to: &output) }
         case .host, .text: output.append(contentsOf: value)
-        case .markup: for byte in value { output.append(contentsOf: Self.escapedForMarkup(byte)) }
+        case .markup: for byte in value { Self.writeMarkup(byte, to: &output) }
         case .json: Self.writeJSON(value, to: &output)
         }
     }
@@ -175,14 +176,14 @@ package enum TemplateEscapingContext: Sendable, Equatable {
         }
     }
 
-    private static func escapedForMarkup(_ byte: UInt8) -> [UInt8] {
+    private static func writeMarkup(_ byte: UInt8, to output: inout [UInt8]) {
         switch byte {
-        case UInt8(ascii: "&"): Array("&amp;".utf8)
-        case UInt8(ascii: "<"): Array("&lt;".utf8)
-        case UInt8(ascii: ">"): Array("&gt;".utf8)
-        case UInt8(ascii: "\""): Array("&quot;".utf8)
-        case UInt8(ascii: "'"): Array("&#39;".utf8)
-        default: [byte]
+        case UInt8(ascii: "&"): output.append(literal: "&amp;")
+        case UInt8(ascii: "<"): output.append(literal: "&lt;")
+        case UInt8(ascii: ">"): output.append(literal: "&gt;")
+        case UInt8(ascii: "\""): output.append(literal: "&quot;")
+        case UInt8(ascii: "'"): output.append(literal: "&#39;")
+        default: output.append(byte)
         }
     }
 
