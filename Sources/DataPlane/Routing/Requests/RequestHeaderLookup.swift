@@ -5,6 +5,7 @@ import HTTPWire
 ///
 /// For an untrusted client, `X-Forwarded-For` and similar headers have the values that the proxy generates. Identity
 /// headers have the values set by authentication.
+@usableFromInline
 package struct RequestHeaderLookup: Sendable {
     /// The lowercase header name.
     private let name: [UInt8]
@@ -18,6 +19,7 @@ package struct RequestHeaderLookup: Sendable {
     }
 
     /// Calls `body` with the header's first value, or with nil if it is absent.
+    @inlinable
     package func withFirstValue<Result>(in request: RequestView, _ body: (UnsafeRawBufferPointer?) -> Result) -> Result
     {
         var result: Result?
@@ -29,6 +31,7 @@ package struct RequestHeaderLookup: Sendable {
     }
 
     /// Whether any value of the header satisfies `predicate`.
+    @usableFromInline
     package func hasValue(in request: RequestView, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool {
         if let certificateVariable = self.certificateVariable {
             guard var value = request.certificateIdentity?.certificateVariables[certificateVariable] else {

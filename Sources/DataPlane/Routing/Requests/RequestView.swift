@@ -15,6 +15,7 @@ package protocol ClientCertificateIdentity: AnyObject {
 /// A borrowed view of a parsed request and its client, for route conditions, hash keys and limits.
 ///
 /// Must not outlive the call it is passed to.
+@usableFromInline
 package struct RequestView {
     package unowned(unsafe) let parser: HeadParser
     /// The raw bytes of the request line and headers.
