@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass
 from urllib.parse import unquote
 
-from php_sites import PHPSite, Request
+from php_sites import FILES, SCRIPTS, PHPSite, Request
 from traffic import Observation
 
 DENIALS = {"401", "403", "413"}
@@ -96,6 +96,7 @@ class PHPReport:
         self.text = text
         # An intercepted error has none of the script's headers, without any rule to hide them.
         self.intercepts_errors = "fastcgi_intercept_errors on;" in site.lines
+        self.index_names = [name for line in site.lines if line.startswith("index ") for name in line.rstrip(";").split()[1:]]
         self.remarks: list[Remark] = []
         locations = enclosing_locations(site.lines)
         for first, kind, rest in re.findall(r"(?m)^\S+/source\.conf:(\d+): ([^:]+): (.*)", text):
@@ -129,6 +130,8 @@ class PHPReport:
         is_source = original.get("body", "<?php" if request.method == "HEAD" and ".php" in request.path else "").startswith("<?php")
         cases = {
             "directories without an index page": before == "403" and request.path.endswith("/"),
+            "instead of getting 403 or a redirect": original.get("client location", "").partition("?")[0].endswith(f"{request.path}/")
+            and not any(f"{request.path[1:]}/{name}" in SCRIPTS + FILES for name in self.index_names),
             "a POST to an existing file goes to the fallback": before == "405",
             "get 405 for missing files and directories": after == "405" and "script" not in original,
             "directory whose name has a dot get 404": before == "403" and after == "404" and ".jpg/" in request.path,
