@@ -112,6 +112,15 @@ import Testing
         #expect(try imported.route(for: "/a").authenticates && script("/a", imported) == "/www  /index.php ")
     }
 
+    @Test func aDirectoryInAnotherLocationIsRedirected() throws {
+        let imported = try site(
+            "index index.php; location / { try_files $uri $uri/ /index.php; } location /a/ { } PHP",
+            files: ["/www/a/index.php"]
+        )
+        #expect(try script("/a/", imported) == "/www  /a/index.php ")
+        #expect(try imported.route(for: "/a").fastCGIByPool.isEmpty && imported.yaml.contains("redirect:"))
+    }
+
     @Test func aNamedLocationThatRewrites() throws {
         let imported = try site(
             """

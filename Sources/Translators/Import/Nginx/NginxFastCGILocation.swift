@@ -84,7 +84,8 @@ struct NginxFastCGILocation {
         let appendsPath: Bool = redirect?.appendsPath == true && passesPathInfo
         settings["fallback"] = .text(fallback.map { $0 + (appendsPath ? "${path}" : "") } ?? "off")
         if appendsPath { variables.reportPathInfo(at: pass, isFixed: false) }
-        if let script = files.fixedScript, redirect?.scripts ?? [onlyScript ?? ""] != [prefix + script] {
+        let ignoresRest: Bool = (redirect?.appendsPath ?? matchesPathInfo) && !passesPathInfo
+        if let script = files.fixedScript, ignoresRest || redirect?.scripts ?? [onlyScript ?? ""] != [prefix + script] {
             variables.reportScriptName(prefix + script, at: pass)
         }
         let params: Settings = try variables.params(root: root, resolvesLinks: files.resolvesLinks)

@@ -27,7 +27,7 @@ extension NginxImporter {
         }
         if routes.contains(where: { $0.actionSettings["files"] != nil }) {
             all += [
-                "directories without an index page are treated as not found instead of 403",
+                "directories without an index page are treated as not found instead of getting 403 or a redirect",
                 "a missing try_files fallback gets 404 even if its location has another fallback",
                 "the source of PHP scripts is treated as missing", "directory redirects have a relative Location",
                 "symlinks that are absolute or leave the root are followed only into files.links",

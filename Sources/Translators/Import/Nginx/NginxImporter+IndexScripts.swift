@@ -28,18 +28,33 @@ extension NginxImporter {
                 + "add routes for later or deeper ones"
         )
         // Apus finds only index.php by itself, so any other script is the fallback of a route of its own.
-        let scripts: ArraySlice<String> = found.filter { scope.location(for: $0)?.servesOnlyStaticFiles == false }
-            .prefix(Self.indexSearchLimits.count)
+        func isOwn(_ path: String) -> Bool { scope.location(for: path)?.directive == location?.directive }
+        let scripts: ArraySlice<String> = found.filter {
+            isOwn(Self.baseDirectory(of: $0)) && scope.location(for: $0)?.servesOnlyStaticFiles == false
+        }.prefix(Self.indexSearchLimits.count)
         let usual: [[NginxDirective?]: [String]] = Dictionary(grouping: scripts.filter { $0.hasSuffix("/index.php") }) {
             [scope.location(for: $0)?.directive, scope.firstRewrite(of: $0)]
         }
         let groups: [[String]] = usual.values + scripts.filter { !$0.hasSuffix("/index.php") }.map { [$0] }
+        // A directory's name without its slash may belong to another location than the directory.
+        let names: [String] = found.map { String(Self.baseDirectory(of: $0).dropLast()) }.filter {
+            !$0.isEmpty && isOwn($0)
+        }
         return groups.sorted { $0.lexicographicallyPrecedes($1) }.flatMap {
             steps(forIndexScripts: $0, index: index, scope: scope)
         }
+            + redirectSteps(forDirectories: names.prefix(Self.indexSearchLimits.count), in: scope)
     }
 
-    /// Returns the request paths of the scripts.
+    private func redirectSteps(forDirectories names: ArraySlice<String>, in scope: NginxScope) -> [RoutingTreeNode] {
+        guard !names.isEmpty,
+            var route = NginxVariableTranslator(scope: scope).redirect(to: "$uri/", status: 301, keepsQuery: true)
+        else { return [] }
+        route.settings = commonRouteSettings(in: scope, status: 301)
+        return [.route(.condition(.path, names.map { .exact($0) }), route)]
+    }
+
+    /// Returns the request paths of the scripts below the location, even if other locations handle them.
     private func findIndexScripts(in root: NginxDocumentRoot, scope: NginxScope, location: NginxLocation?) -> [String] {
         let alias: String = String((root.aliasedPrefix ?? "").withTrailingSlash.dropLast())
         let top: String = root.path + (location?.literalPrefix ?? "").dropFirst(alias.count)
@@ -51,7 +66,6 @@ extension NginxImporter {
                     let parent: String = Self.baseDirectory(of: path)
                     let directory: String = alias + parent.dropFirst(root.path.count)
                     guard directory.allSatisfy({ $0.isLiteralInPathRegex || ".~@+".contains($0) }),
-                        scope.location(for: directory)?.directive == location?.directive,
                         root.indexFiles.prefix(while: { $0 != name }).allSatisfy({
                             environment.paths(matching: parent + $0).isEmpty
                         })
@@ -76,8 +90,7 @@ extension NginxImporter {
     /// The steps for the directories of scripts that share a location.
     private func steps(forIndexScripts scripts: [String], index: NginxDirective, scope: NginxScope) -> [RoutingTreeNode]
     {
-        let directories: [String] = scripts.map(Self.baseDirectory)
-        let isDirectory: ConditionExpression = .condition(.path, directories.map { .exact($0) })
+        let isDirectory: ConditionExpression = .condition(.path, scripts.map { .exact(Self.baseDirectory(of: $0)) })
         guard
             let steps = steps(running: .init(scripts: scripts), for: scripts, from: scope)
                 ?? steps(rewriting: scripts[0], from: scope)
@@ -89,12 +102,7 @@ extension NginxImporter {
                 ? .responding(withStatus: 403) : .notImplemented(diagnostics.add(.returns501, index.origin, advice))
             return [.route(isDirectory, route)]
         }
-        let names: [StringMatchPattern] = directories.filter { $0 != "/" }.map { .exact(String($0.dropLast())) }
-        var redirect: ImportedRoute? =
-            names.isEmpty
-            ? nil : NginxVariableTranslator(scope: scope).redirect(to: "$uri/", status: 301, keepsQuery: true)
-        redirect?.settings = commonRouteSettings(in: scope, status: 301)
-        return [.group(isDirectory, steps)] + (redirect.map { [.route(.condition(.path, names), $0)] } ?? [])
+        return [.group(isDirectory, steps)]
     }
 }
 
