@@ -138,6 +138,7 @@ class PHPReport:
             "only requests for a backend get 413": before == "413" and "script" not in result,
             "source of PHP scripts is treated as missing": before == "200" and "script" not in original and is_source,
             "a path after the script gets 404": after == "404" and ".php/" in request.path + original.get("REQUEST_URI", ""),
+            "also covers the paths after it": after in ["401", "403"] and ".php/" in request.path,
             "matches whole segments": request.path == "/admin" and after in ["401", "403"],
             "monitor-uri also matches URLs with a query": request.target.startswith("/up?"),
             "names no .php script gets 404": after == "404" and "script" not in original and before in ["403", "404"],

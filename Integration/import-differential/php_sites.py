@@ -165,7 +165,8 @@ class PHPSite:
         lines += self.maybe(0.2, "monitor-uri /up") + self.maybe(0.1, "option dontlog-normal")
         lines += self.maybe(0.15, f"http-request set-log-level silent if {{ {pick(HAPROXY_CONDITIONS)} }}")
         lines += self.maybe(0.3, f"http-request deny if {{ {pick(HAPROXY_CONDITIONS)} }}")
-        lines += self.maybe(0.2, "http-request auth if { path_beg /admin/ } !{ http_auth(staff) }")
+        lines += self.maybe(0.3, "http-request return status 200 content-type text/plain string text:fixed if { path /page.html }")
+        lines += self.maybe(0.2, f"http-request auth if {pick(['{ path_beg /admin/ } '] * 2 + [''])}!{{ http_auth(staff) }}")
         rules = self.random.sample(HAPROXY_RULES, pick([0, 1, 2, 3]))
         split = self.random.randint(0, len(rules))
         lines += [*rules[:split], "default_backend app", "backend app", *rules[split:], "use-fcgi-app site"]

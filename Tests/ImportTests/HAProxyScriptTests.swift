@@ -33,6 +33,22 @@ import Testing
         )
     }
 
+    @Test func authenticationCoversOnlyLaterResponses() throws {
+        let imported = try haproxy(
+            """
+            userlist staff
+            user a insecure-password b
+            listen a
+            mode http
+            bind :81
+            http-request return status 200 if { path /up }
+            http-request auth unless { http_auth(staff) }
+            http-request return status 204
+            """
+        )
+        expect("{path: /up} respond: {status: 200} - basic_auth:", in: imported)
+    }
+
     @Test func aMonitorURIPointsToTheReadinessEndpoint() throws {
         expect("probe /readyz", in: try haproxy("listen a\nmode http\nbind :81\nmonitor-uri /up"))
     }

@@ -97,7 +97,8 @@ extension HAProxyImporter {
         }
         diagnostics.addGeneral(
             "Scripts get SERVER_NAME without a port, REQUEST_URI as the client sent it, a REMOTE_USER only if Apus has "
-                + "authenticated one, DOCUMENT_URI and no PATH_TRANSLATED. A path that names no .php script gets 404."
+                + "authenticated one, DOCUMENT_URI and no PATH_TRANSLATED. A path that names no .php script gets 404, "
+                + "and a rule that protects a script also covers the paths after it."
         )
         return settings
     }

@@ -36,6 +36,9 @@ struct HAProxyRuleTranslator {
         var fallbackIfDropped: ((inout Settings) -> Void)?
         /// The rule, if dropping it would lose a protection.
         var protectiveRule: HAProxyLine?
+
+        /// Whether the rule covers the fixed responses that follow it in its section, and none before it.
+        var guardsLaterResponses: Bool { isRateLimit || restrictsAccess && appliesToLocalResponses }
     }
 
     /// The maximum number of distinct conditions on header or path rules per route.
@@ -85,7 +88,7 @@ struct HAProxyRuleTranslator {
                     widened,
                     addingOriginAndDiagnostics(to: route, from: line, when: when)
                 )
-                steps.append(Self.applyingModifications(to: step, changes.filter(\.isRateLimit)))
+                steps.append(Self.applyingModifications(to: step, changes.filter(\.guardsLaterResponses)))
             } else if let rules = translateResponseRule(line, when: when) {
                 changes += rules.map { markingProtection(of: $0, by: line) }
             } else if let change = translateHeaderOrPathRule(line, when: when) {
@@ -125,7 +128,8 @@ struct HAProxyRuleTranslator {
         toResponses steps: [RoutingTreeNode],
         and following: [RoutingTreeNode]
     ) -> [RoutingTreeNode] {
-        steps.map { Self.applyingModifications(to: $0, changes.filter(\.appliesToLocalResponses)) }
+        let unordered: [RouteModification] = changes.filter { $0.appliesToLocalResponses && !$0.guardsLaterResponses }
+        return steps.map { Self.applyingModifications(to: $0, unordered) }
             + following.map { Self.applyingModifications(to: $0, changes) }
     }
 

@@ -49,12 +49,16 @@ extension NginxImporter {
         }
         format.append(literal: rest)
         let names: [String] = variables.map(\.name)
+        // nginx requests an error page with GET.
+        let rewritten: Set<String> = Self.rewrittenLogVariables.union(
+            scope.occurrences("error_page").isEmpty ? [] : ["request_method"]
+        )
         let differences: [(String, [String])] = [
             (escape == "escape=default" ? "-" : "no value", unsupported),
             ("a similar value", names.filter(Self.similarLogVariables.contains)),
             (
                 "the value before any rewrite or fallback",
-                names.filter { Self.rewrittenLogVariables.contains($0) || $0.hasPrefix("arg_") }
+                names.filter { rewritten.contains($0) || $0.hasPrefix("arg_") }
             ),
         ]
         for (value, names) in differences where !names.isEmpty {
