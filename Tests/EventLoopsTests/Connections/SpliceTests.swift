@@ -145,6 +145,20 @@ private final class Relay: ConnectionDelegate, @unchecked Sendable {
         }
     }
 
+    @Test("after a long splice, a short rest is spliced too, and the next read is small")
+    func nextFrame() async throws {
+        try await Relay.run { loop in
+            let relay = try Relay(on: loop)
+            let bytes = [UInt8](repeating: 7, count: 30_000)
+            (relay.opaqueBytes, relay.source.input.splicedBytes) = (100, 1 << 20)
+            relay.write(bytes)
+            try await relay.start(isBulk: true)
+            let isIntact = try await relay.transfer([]) == bytes
+            let (spliced, largest) = try await relay.onLoop { ($0.splicedBytes, $0.largestRead) }
+            #expect(isIntact && spliced == 100 && largest <= SocketConnection.minBulkReadBytes)
+        }
+    }
+
     @Test("reads shrink to the room in the receiver's socket", arguments: [0, Int.max])
     func limitedReads(opaqueBytes: Int) async throws {
         try await Relay.run { loop in

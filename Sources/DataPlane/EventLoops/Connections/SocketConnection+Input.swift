@@ -29,11 +29,16 @@ extension SocketConnection {
         /// after the TCP handshake.
         var delaysAcknowledgement = false
         var bufferCap: SocketBufferCap = SocketBufferCap()
+        /// The bytes that were spliced since the last copied read.
+        var splicedBytes: Int32 = 0
         /// One bit for each of the last two reads, which is set if the read was large.
         private var recentBulkReads: UInt8 = 0
 
         /// Whether a bulk transfer is in progress; one small read, such as the end of a burst, does not end it.
         var isBulk: Bool { self.recentBulkReads != 0 }
+
+        /// Whether a large message or frame was just spliced, which makes it likely that the next one is large too.
+        var followsLongSplice: Bool { self.splicedBytes >= 65_536 }
 
         mutating func recordRead(byteCount: Int) {
             let isLarge: Bool = byteCount >= SocketConnection.minBulkReadBytes
@@ -69,10 +74,13 @@ extension SocketConnection {
             // Even a full socket is offered more, because the kernel enlarges only a send buffer that has overflowed.
             limit = max(Self.minBulkReadBytes, target.connection.reserveRoom(upTo: limit))
             if self.splice(upTo: limit, to: target) { return }
+            // Copy little more than the next frame's header.
+            if self.input.followsLongSplice { limit = Self.minBulkReadBytes }
         }
         switch self.loop.inputBuffers.receive(upTo: limit, from: self.socket) {
         case .bytes(let bytes):
             self.input.isReadPending = false
+            self.input.splicedBytes = 0
             self.input.recordRead(byteCount: bytes.readableBytes)
             self.limitReceiveBuffer(after: bytes.readableBytes)
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).

@@ -10,7 +10,8 @@ extension SocketConnection {
     @inline(never)
     func splice(upTo limit: Int, to forward: ForwardTarget) -> Bool {
         let pipe: SplicePipe = self.loop.splicePipe
-        guard forward.opaqueBytes >= Self.minBulkReadBytes, let target = forward.connection as? SocketConnection,
+        let minBytes: Int = self.input.followsLongSplice ? 1 : Self.minBulkReadBytes
+        guard forward.opaqueBytes >= minBytes, let target = forward.connection as? SocketConnection,
             self.supportsSplice, target.supportsSplice,
             target.queuedBytes == 0, target.acceptsWrites, !target.isConnecting, pipe.prepare(on: self.loop)
         else { return false }
@@ -19,6 +20,7 @@ extension SocketConnection {
         guard count > 0 else { return count < 0 && self.handleSpliceReadError(errno) }
         // A short read may mean that the pipe is full, so the socket still counts as readable.
         self.input.isReadPending = false
+        self.input.splicedBytes = Int32(clamping: Int(self.input.splicedBytes) + count)
         self.input.recordRead(byteCount: count)
         self.limitReceiveBuffer(after: count)
         target.limitSendBuffer(before: count)
