@@ -82,23 +82,9 @@ package struct ScriptRule: Sendable, Hashable {
     }
 
     /// Decodes what follows the first `count` bytes of the normalized path.
-    ///
-    /// Unlike normalization, this keeps `;` and `\`, which may be part of a user's file name.
     private static func pathInfo(of rawPath: UnsafeRawBufferPointer, after count: Int) -> [UInt8] {
-        var position: Int = RequestPath.normalizedWithOffsets(rawPath).ends[count]
-        var decoded: [UInt8] = [.slash]
-        while position < rawPath.count {
-            var byte: UInt8 = rawPath[position]
-            position += 1
-            if byte == UInt8(ascii: "%"), position + 2 <= rawPath.count,
-                let high = Character(Unicode.Scalar(rawPath[position])).hexDigitValue,
-                let low = Character(Unicode.Scalar(rawPath[position + 1])).hexDigitValue
-            {
-                byte = UInt8(high << 4 | low)
-                position += 2
-            }
-            if byte != .slash || decoded.last != .slash { decoded.append(byte) }
-        }
-        return decoded
+        let start: Int = RequestPath.normalizedWithOffsets(rawPath).ends[count]
+        let rest: [UInt8] = RequestPath.decoded(UnsafeRawBufferPointer(rebasing: rawPath[start...]))
+        return rest.first == .slash ? rest : [.slash] + rest
     }
 }

@@ -91,10 +91,17 @@ package struct RequestPath {
         }
     }
 
+    /// Percent-decodes the next byte, and turns a backslash into a slash.
+    private mutating func decodeNextByte() -> UInt8 {
+        let byte: UInt8 = self.unescapeNextByte()
+        return byte == Octet.backslash ? Octet.slash : byte
+    }
+
     /// Percent-decodes the next byte.
     ///
     /// An invalid escape is taken literally.
-    private mutating func decodeNextByte() -> UInt8 {
+    @inline(__always)
+    private mutating func unescapeNextByte() -> UInt8 {
         var byte = self.rawPathBytes[self.position]
         self.position += 1
         if byte == Octet.percent, self.position + 2 <= self.rawPathBytes.count,
@@ -104,7 +111,7 @@ package struct RequestPath {
             self.position += 2
             byte = high << 4 | low
         }
-        return byte == Octet.backslash ? Octet.slash : byte
+        return byte
     }
 
     /// The value of a hexadecimal digit; nil for any other byte.
@@ -196,6 +203,19 @@ package struct RequestPath {
         return Array(unsafeUninitializedCapacity: path.count) { memory, count in
             count = reader.readNormalized(into: UnsafeMutableRawBufferPointer(memory))
         }
+    }
+
+    /// Decodes a path and merges its repeated slashes.
+    ///
+    /// Unlike normalization, this keeps `;` and `\`, which may be part of a user's file name.
+    package static func decoded(_ path: UnsafeRawBufferPointer) -> [UInt8] {
+        var reader: Self = Self(path)
+        var decoded: [UInt8] = []
+        while reader.position < path.count {
+            let byte: UInt8 = reader.unescapeNextByte()
+            if byte != Octet.slash || decoded.last != Octet.slash { decoded.append(byte) }
+        }
+        return decoded
     }
 
     /// Normalizes a configured path.

@@ -94,6 +94,16 @@ struct ProtectedFileTests {
         }
     }
 
+    @Test("a backslash is part of a file's name", arguments: ["%5C", "\\"])
+    func backslash(spelling: String) async throws {
+        try await serve { node, _, directory in
+            _ = try directory.write("b\\a.txt", "upload")
+            let client = try node.client()
+            #expect(try client.get("/", "X-File: /vault/b\(spelling)a.txt").text == "upload")
+            #expect(try client.get("/", "X-File: /vault/\(spelling)a.txt").status == 404)
+        }
+    }
+
     @Test("neither a direct request nor a denial gets the file")
     func denied() async throws {
         try await serve { node, backend, _ in

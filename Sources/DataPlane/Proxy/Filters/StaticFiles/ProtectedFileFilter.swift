@@ -28,7 +28,7 @@ final class ProtectedFileFilter: HTTPFilter {
         return .next
     }
 
-    /// Returns the directory for a normalized path, and the path in it.
+    /// Returns the directory for a decoded path, and the path in it.
     fileprivate func file(at path: [UInt8]) -> (server: StaticFileServer, path: [UInt8])? {
         self.directories.first { path.starts(with: $0.prefix) }.map {
             ($0.server, Array(path[($0.prefix.count - 1)...]))
@@ -63,11 +63,8 @@ private final class ProtectedDownload: FileSender, @unchecked Sendable {
     }
 
     func accept(_ value: UnsafeRawBufferPointer, head: UnsafeRawBufferPointer, _ context: FilterContext) -> Bool {
-        // The value is a URI, but a semicolon in it belongs to the file's name.
-        let uri: [UInt8] = value.prefix { $0 != UInt8(ascii: "?") }.flatMap {
-            $0 == UInt8(ascii: ";") ? Array("%3B".utf8) : [$0]
-        }
-        guard let file = self.filter.file(at: uri.withUnsafeBytes(RequestPath.normalized)) else { return false }
+        let path: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: value.prefix { $0 != UInt8(ascii: "?") })
+        guard let file = self.filter.file(at: RequestPath.decoded(path)) else { return false }
         (self.server, self.lookup.path) = file
         var hasLifetime: Bool = false
         for line in HeaderLines(head) {
