@@ -51,6 +51,25 @@ import Testing
         #expect(sent == ["/db/a.php", "/db/a.php/b", "/srv/a.php", "/b"])
     }
 
+    @Test(arguments: [("GET /db", "/db/"), ("HEAD /db?a=b", "/db/?a=b")])
+    func thePrefixIsRedirectedToItsDirectory(request: String, location: String) throws {
+        let node = try node(route: "match: {path_prefix: /db}, rewrite: {path_prefix: /}, fastcgi: {prefix: /db}")
+        defer { node.end() }
+        let client = try node.client()
+        client.send("\(request) HTTP/1.1\r\nHost: a\r\n\r\n")
+        node.settle()
+        let response = String(decoding: client.bytes, as: UTF8.self)
+        #expect(response.hasPrefix("HTTP/1.1 301") && response.contains("Location: \(location)\r\n"))
+    }
+
+    @Test(arguments: [("GET /db/", "path_prefix: /"), ("POST /db", "path_prefix: /"), ("GET /db", "path: /start")])
+    func otherRequestsForThePrefixRunTheScript(request: String, rewrite: String) throws {
+        let node = try node(route: "match: {path_prefix: /db}, rewrite: {\(rewrite)}, fastcgi: {prefix: /db}")
+        defer { node.end() }
+        let (_, backend) = try send("\(request) HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n", to: node)
+        #expect(variable("SCRIPT_NAME", of: backend) == "/db/index.php")
+    }
+
     @Test func requestsFollowAMovedRootLink() throws {
         let directory = try TemporaryDirectory()
         let link = directory.path + "/current"

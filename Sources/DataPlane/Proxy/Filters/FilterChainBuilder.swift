@@ -89,6 +89,7 @@ struct FilterChainBuilder {
                 CompressionFilter(share.settings.responseSettings),
                 ProtectedFileFilter(shareRoute, share),
                 StaticFileFilter(share),
+                ScriptPrefixRedirectFilter(share),
                 ScriptAliasFilter(share),
                 share.mirror.map(MirrorFilter.init),
                 self.resources.cache.flatMap { CacheFilter(effective, of: self.listener, cache: $0) },
