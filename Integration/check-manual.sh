@@ -89,7 +89,8 @@ check_log_directory() {
     rmdir /var/log/apus
     { example README.md yaml && echo 'log: {access: /var/log/apus/access.log}'; } >logged.yaml
     apus check logged.yaml >"$WORK/output" 2>&1
-    expect "apus check warns of a missing log directory" output_has 'cannot write to /var/log/apus/access.log'
+    expect "apus check warns of a missing log directory" output_has \
+        'cannot write to /var/log/apus/access.log: No such file or directory; name a file'
     mkdir /var/log/apus
 }
 

@@ -31,11 +31,7 @@ struct CheckCommand: AsyncParsableCommand {
             file.isDefaultPath ? (enabled.isEmpty ? [1] : enabled).map { SystemdServiceUnit(instance: $0) } : []
         let service: SystemdServiceUser? = installed.first.flatMap { SystemdServiceUser(of: $0) }
         let units: [SystemdServiceUnit] = service == nil ? [] : installed
-        host.checkPathWritable = {
-            HostConfigurationEnvironment.writeAccessError(forFile: $0, units: units).map {
-                $0 + ", so a start or reload would fail"
-            }
-        }
+        host.checkPathWritable = { HostConfigurationEnvironment.writeAccessError(forFile: $0, units: units) }
         host.isSocketForbidden = { faccessat(AT_FDCWD, $0, W_OK, AT_EACCESS) != 0 && errno == EACCES }
         host.inaccessibleDirectories = units.flatMap(\.hiddenDirectories)
         let user = service.flatMap { $0.trySwitchEffectiveUser() ? $0 : nil }
