@@ -32,6 +32,25 @@ import Testing
         #expect(!loads(route: key, isTolerant: false) && !loads(listener: key, isTolerant: true))
     }
 
+    @Test(.enabled(if: geteuid() == 0, "only root can give a link to another user"))
+    func aPageIsNotReadThroughAnotherUsersLink() async throws {
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        let page = directory.path + "/404.html"
+        try #require(try symlink(directory.write("key", "secret"), page) == 0 && lchown(page, 12_345, .max) == 0)
+        let yaml = """
+            listeners: {web: {address: "127.0.0.1:0", routes: [{error_pages: {404: \(page)}, respond: {status: 404}}]}}
+            admin: {address: "127.0.0.1:0"}
+            """
+        try await serve(yaml: yaml) { node in
+            try await node.until(Self.metric, is: 1)
+            #expect(try node.client().get("/").text != "secret")
+            try #require(lchown(page, 0, .max) == 0)
+            try await node.until(Self.metric, is: 0)
+            #expect(try node.client().get("/").text == "secret")
+        }
+    }
+
     @Test func affectsOnlyItsRouteUntilItIsBack() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }

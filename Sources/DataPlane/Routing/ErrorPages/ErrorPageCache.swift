@@ -1,5 +1,6 @@
 package import ApusConfiguration
 package import Base
+import Glibc
 import HTTPWire
 import Synchronization
 
@@ -40,7 +41,13 @@ package final class ErrorPageCache: Sendable {
     {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, maxSize: self.maxPageFileSize, requiresRegularFile: true).bytes
+            // Whoever can replace a page with a link could otherwise publish any file that the node can read.
+            bytes = try FileContents(
+                path: path,
+                maxSize: self.maxPageFileSize,
+                requiresRegularFile: true,
+                trustedLinkOwners: [0, geteuid()]
+            ).bytes
         } catch {
             throw ErrorPageLoadError("\(path): cannot be read: \(error.reason)")
         }

@@ -19,16 +19,24 @@ package struct FileContents: Sendable {
     ///   - path: The file's path.
     ///   - maxSize: The size limit in bytes.
     ///   - requiresRegularFile: Whether to require a regular file, which can be read again.
+    ///   - trustedLinkOwners: The only users whose symbolic links may lead to another user's file; nil for all.
     ///   - writerTimeout: Milliseconds to wait for a process to open a pipe for writing.
     /// - Throws: ``FileReadError``.
     package init(
         path: String,
         maxSize: Int,
         requiresRegularFile: Bool = false,
+        trustedLinkOwners: [uid_t]? = nil,
         writerTimeout: CInt = Self.pipeWriterTimeoutMilliseconds
     ) throws(FileReadError) {
         // Without O_NONBLOCK, opening a pipe would block until a process opens it for writing.
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+        let flags: CInt = O_RDONLY | O_CLOEXEC | O_NONBLOCK
+        let descriptor: CInt =
+            if let trustedLinkOwners {
+                try SymbolicLinks.open(path, flags: flags, trusting: trustedLinkOwners)
+            } else {
+                open(path, flags)
+            }
         guard descriptor >= 0 else { throw .system(errno) }
         defer { close(descriptor) }
         var status = stat()

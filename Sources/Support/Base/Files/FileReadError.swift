@@ -9,6 +9,8 @@ package enum FileReadError: Error, Equatable, Sendable {
     case notRegularFile
     /// The path is a pipe that no process has opened for writing.
     case pipeWithoutWriter
+    /// The path has a symbolic link from an untrusted user to another user's file.
+    case untrustedLink
 
     package var isMissing: Bool { self == .system(ENOENT) }
 
@@ -21,6 +23,8 @@ package enum FileReadError: Error, Equatable, Sendable {
         case .directory: "it is a directory"
         case .notRegularFile: "it is not a regular file"
         case .pipeWithoutWriter: "it is a pipe with no writer"
+        case .untrustedLink:
+            "a symbolic link in its path belongs neither to root, the node's user nor the owner of its target"
         }
     }
 

@@ -3,7 +3,7 @@ import Glibc
 /// Resolves the symbolic links in paths.
 package enum SymbolicLinks {
     /// The maximum number of links that Linux follows in one path.
-    private static let maxLinks = 40
+    static let maxLinks = 40
 
     /// Returns the canonical path of a file, which need not exist yet.
     package static func resolve(_ path: String) -> String {
