@@ -27,7 +27,12 @@ struct DocumentationExampleTests {
     }
 
     /// All Apus configurations, excluding Prometheus ones, which have `scrape_configs`.
-    private static let configurations = examples(in: "yaml").filter { !$0.text.contains("scrape_configs:") }
+    private static let configurations = examples(in: "yaml").filter {
+        !$0.text.contains("scrape_configs:") && !$0.text.hasPrefix(includedFileMark)
+    }
+    /// The start of an example that is loaded only by its page's `include`.
+    private static let includedFileMark = "# conf.d/"
+    private static let includedFiles = examples(in: "yaml").filter { $0.text.hasPrefix(includedFileMark) }
 
     /// All shell command lines.
     private static let commands = examples(in: "sh").flatMap { example in
@@ -49,23 +54,28 @@ struct DocumentationExampleTests {
 
     @Test("each example configuration is valid", arguments: configurations)
     func configuration(_ example: Example) {
+        let included = Self.includedFiles.first { $0.page == example.page }
         #expect(throws: Never.self) {
             try Configuration.load(
                 yaml: example.text,
                 file: example.page,
-                environment: SecretFiles(),
+                environment: ExampleFiles(included: included?.text),
                 checkRegex: { _ in nil }
             )
         }
     }
 
-    /// An environment in which every secret file of the examples exists.
-    private struct SecretFiles: ConfigurationEnvironment {
+    /// An environment in which every secret file of the examples exists, and an included file if the page has one.
+    private struct ExampleFiles: ConfigurationEnvironment {
+        let included: String?
+
         func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] {
-            path.hasSuffix(".secret") ? Array("secret".utf8) : try EmptyConfigurationEnvironment().readFile(at: path)
+            if let included, path.hasSuffix("/included.yaml") { return Array(included.utf8) }
+            return path.hasSuffix(".secret")
+                ? Array("secret".utf8) : try EmptyConfigurationEnvironment().readFile(at: path)
         }
 
-        func paths(matching pattern: String) -> [String] { [] }
+        func paths(matching pattern: String) -> [String] { included == nil ? [] : ["/conf.d/included.yaml"] }
         func canonicalPath(of path: String) -> String { path }
         func environmentVariable(_ name: String) -> String? { nil }
     }
