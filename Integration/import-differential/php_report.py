@@ -127,7 +127,8 @@ class PHPReport:
     def is_served_differently(self, request: Request, original: Observation, result: Observation) -> bool:
         """Whether a remark announces that such a request gets another response."""
         before, after = original["status"], result["status"]
-        is_source = original.get("body", "<?php" if request.method == "HEAD" and ".php" in request.path else "").startswith("<?php")
+        names_script = any(f"{request.path[1:]}{name}" in SCRIPTS for name in ["", *self.index_names])
+        is_source = names_script if request.method == "HEAD" else original.get("body", "").startswith("<?php")
         cases = {
             "directories without an index page": before == "403" and request.path.endswith("/"),
             "instead of getting 403 or a redirect": original.get("client location", "").partition("?")[0].endswith(f"{request.path}/")
@@ -135,6 +136,7 @@ class PHPReport:
             "a POST to an existing file goes to the fallback": before == "405",
             "get 405 for missing files and directories": after == "405" and "script" not in original,
             "directory whose name has a dot get 404": before == "403" and after == "404" and ".jpg/" in request.path,
+            "also covers /a.php/x": after in ["403", "404"] and ".php/" in request.path and "script" not in result,
             "only requests for a backend get 413": before == "413" and "script" not in result,
             "source of PHP scripts is treated as missing": before == "200" and "script" not in original and is_source,
             "a path after the script gets 404": after == "404" and ".php/" in request.path + original.get("REQUEST_URI", ""),

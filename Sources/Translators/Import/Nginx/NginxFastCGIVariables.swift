@@ -19,7 +19,7 @@ struct NginxFastCGIVariables {
         "Scripts get the variables of fastcgi.conf, with the requested host as SERVER_NAME, the port of the Host header "
         + "in SERVER_PORT and HTTP_HOST, HTTP/1.1 as SERVER_PROTOCOL, no version in SERVER_SOFTWARE, and a REMOTE_USER "
         + "only if Apus has authenticated one. PATH_INFO is always decoded, never empty, and part of DOCUMENT_URI; "
-        + "there is no PATH_TRANSLATED."
+        + "there is no PATH_TRANSLATED. A protection of /a.php also covers /a.php/x, and one of /x covers /index.php/x."
 
     private let scope: NginxScope
     private let diagnostics: ImportDiagnosticCollector
