@@ -127,8 +127,7 @@ class PHPReport:
     def is_served_differently(self, request: Request, original: Observation, result: Observation) -> bool:
         """Whether a remark announces that such a request gets another response."""
         before, after = original["status"], result["status"]
-        names_script = any(f"{request.path[1:]}{name}" in SCRIPTS for name in ["", *self.index_names])
-        is_source = names_script if request.method == "HEAD" else original.get("body", "").startswith("<?php")
+        is_source = original.get("body", "").startswith("<?php")
         cases = {
             "directories without an index page": before == "403" and request.path.endswith("/"),
             "instead of getting 403 or a redirect": original.get("client location", "").partition("?")[0].endswith(f"{request.path}/")

@@ -75,6 +75,9 @@ def observe(port: int, request: Request, tag: str, directory: Path) -> tuple[Obs
     seen = {"status": head[9:12], **header_values(head, ["location", "x-reply", "x-script", "cache-control"], "client")}
     if body.startswith(("text:", "<?php")):
         seen["body"] = body[:30]
+    # Only its length shows that a response to HEAD is a script's source.
+    elif seen["status"] == "200" and f"content-length: {(directory / 'www/index.php').stat().st_size}\r" in head.lower():
+        seen["body"] = "<?php"
     run = directory / "run.json"
     if run.exists():
         variables = json.loads(run.read_text())
