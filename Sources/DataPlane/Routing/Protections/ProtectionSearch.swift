@@ -130,6 +130,7 @@ package struct ProtectionSearch {
             if denies, let part = alias?.routePart, self.distance(of: entry, to: LenientPath.Subject(part)) != nil {
                 continue
             }
+            if denies, let alias, self.isRedirectTarget(alias, despite: entry) { continue }
             if distance == .finalSlash, self.isLeftOutOfDirectory(entry, subject) { continue }
             others = others ?? self.candidates(for: subject.indexKey, in: \.protections?.allRoutes)
             let isExempt: Bool = (others ?? []).prefix { $0 < entry }.contains {
@@ -235,6 +236,25 @@ package struct ProtectionSearch {
         if case .respond(let response) = route.target, response.status == 404, route.staticFiles == nil { return true }
         return later.contains {
             $0 != self.matched && $0.route.target == route.target && $0.route.authentication == route.authentication
+        }
+    }
+
+    /// Whether an earlier redirect sends clients to this page of a front controller, which a wider denial would close.
+    ///
+    /// Nextcloud denies all dotfiles, but first redirects `/.well-known/x` to `/index.php/.well-known/x`.
+    private func isRedirectTarget(_ alias: PathAlias, despite denial: Entry) -> Bool {
+        guard let script = alias.frontController, self.path.path.starts(with: script) else { return false }
+        let page: LenientPath.Subject = LenientPath.Subject(Array(self.path.path.dropFirst(script.count)))
+        let target: String = String(decoding: script, as: UTF8.self) + "${path}"
+        return self.candidates(for: page.path, in: \.routeIndex).contains { entry in
+            guard entry < denial, case .redirect(let redirect) = entry.route.target, redirect.host == nil,
+                redirect.path == .whole(target), !entry.path.isRegex, self.distance(of: entry, to: page) == .exact,
+                self.matchesHead(entry), !entry.path.covers(denial.path, ignoringCase: true, self.context(for: entry))
+            else { return false }
+            // A denial of only some of the redirect's targets still applies.
+            let start: [UInt8] = alias.path.dropLast(page.path.count) + entry.path.start
+            return self.distance(of: denial, to: LenientPath.Subject(start)) != nil
+                && denial.route.match.coversIgnoringHostAndPath(entry.route.match)
         }
     }
 
