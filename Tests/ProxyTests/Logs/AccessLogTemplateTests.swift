@@ -18,7 +18,8 @@ import Testing
         _ head: String?,
         _ outcome: AccessLogResultFields = AccessLogResultFields(),
         redacts: Bool = true,
-        isStdout: Bool = false
+        isStdout: Bool = false,
+        version: HTTPVersion = .http11
     ) throws -> String {
         let template = AccessLogTemplate(
             Template(text, isAccessLogFormat: true),
@@ -39,7 +40,7 @@ import Testing
                 template.captureRequestFields(
                     into: &kept,
                     from: RequestView(parser, bytes),
-                    version: "HTTP/1.1",
+                    version: version,
                     requestID: "id"
                 )
                 return true
@@ -69,6 +70,12 @@ import Testing
             try self.line(Self.combined, nil, refused)
                 == "192.0.2.1 - - [\(Self.clock.commonLogTimestamp)] \"-\" 400 0 \"-\" \"-\"\n"
         )
+    }
+
+    @Test func the_request_line_has_a_minor_version() throws {
+        let lines = try HTTPVersion.allCases.map { try self.line("${request} ${protocol}", Self.head, version: $0) }
+        let versions = ["HTTP/1.0 HTTP/1.0", "HTTP/1.1 HTTP/1.1", "HTTP/2.0 HTTP/2", "HTTP/3.0 HTTP/3"]
+        #expect(lines == versions.map { "GET /a?b=c \($0)\n" })
     }
 
     @Test func redacts_url_secrets_by_default() throws {
@@ -180,7 +187,7 @@ import Testing
             template.captureRequestFields(
                 into: &kept,
                 from: RequestView(parser, bytes, identityHeaders: before),
-                version: "HTTP/1.1",
+                version: .http11,
                 requestID: ""
             )
             #expect(line() == "192.0.2.1 /a - curl/8 \\x22x\\x22 b /?token=REDACTED\n")

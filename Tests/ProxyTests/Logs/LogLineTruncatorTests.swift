@@ -69,7 +69,7 @@ import Testing
             template.captureRequestFields(
                 into: &kept,
                 from: RequestView(parser, bytes),
-                version: "HTTP/1.1",
+                version: .http11,
                 requestID: "id"
             )
         }

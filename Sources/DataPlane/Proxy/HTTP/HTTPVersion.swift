@@ -15,6 +15,15 @@ enum HTTPVersion: Int, CaseIterable {
         }
     }
 
+    /// The version in a logged request line, where parsers expect a minor version.
+    var requestLineName: StaticString {
+        switch self {
+        case .http10, .http11: self.name
+        case .http2: "HTTP/2.0"
+        case .http3: "HTTP/3.0"
+        }
+    }
+
     /// The version number as it appears in traces and metrics.
     var number: StaticString {
         switch self {

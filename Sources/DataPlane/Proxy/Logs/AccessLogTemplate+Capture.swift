@@ -37,7 +37,7 @@ extension AccessLogTemplate {
     func captureRequestFields(
         into line: inout ByteBuffer,
         from request: RequestView,
-        version: StaticString,
+        version: HTTPVersion,
         requestID: String?
     ) {
         let (head, bytes) = (request.parser.request, request.headBytes)
@@ -46,13 +46,13 @@ extension AccessLogTemplate {
                 switch value {
                 case .method: line.writeBytes(head.methodName.slice(of: bytes))
                 case .target: self.write(url: head.target.slice(of: bytes), to: &line)
-                case .version: line.writeStaticString(version)
+                case .version: line.writeStaticString(version.name)
                 case .requestLine:
                     line.writeBytes(head.methodName.slice(of: bytes))
                     line.writeStaticString(" ")
                     self.write(url: head.target.slice(of: bytes), to: &line)
                     line.writeStaticString(" ")
-                    line.writeStaticString(version)
+                    line.writeStaticString(version.requestLineName)
                 case .userAgent: if let agent = request.header("user-agent") { line.writeBytes(agent) }
                 case .referer: if let referer = request.header("referer") { self.write(url: referer, to: &line) }
                 case .serverName: break

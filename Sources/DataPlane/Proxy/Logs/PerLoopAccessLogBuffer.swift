@@ -108,7 +108,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         requestID: String? = nil
     ) {
         let (head, bytes) = (request.parser.request, request.headBytes)
-        let version = (version ?? (head.minorVersion == 0 ? .http10 : .http11)).name
+        let version: HTTPVersion = version ?? (head.minorVersion == 0 ? .http10 : .http11)
         if let template = self.template {
             return template.captureRequestFields(into: &line, from: request, version: version, requestID: requestID)
         }
@@ -117,7 +117,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         self.writeField("target", url: head.target.slice(of: bytes), to: &line)
         line.write(maxLength: 40) { writer in
             writer.write(",\"protocol\":\"")
-            writer.write(version)
+            writer.write(version.name)
             writer.write("\"")
         }
         if let agent = request.header("user-agent"), !agent.isEmpty { line.writeJSONField("user_agent", agent) }
