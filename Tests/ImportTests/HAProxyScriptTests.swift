@@ -13,7 +13,7 @@ import Testing
         #expect(imported.yaml.contains("HTTP_AUTHORIZATION: \"\"") == isWithheld, "\(imported.yaml)")
         if line.contains(" if ") { expect("no script gets this header", in: imported) }
         expect(#"HTTP_PROXY_AUTHORIZATION: """#, in: imported)
-        expect("no PATH_TRANSLATED", in: imported)
+        for phrase in ["no PATH_TRANSLATED", "no AUTH_TYPE", "repeated headers joined"] { expect(phrase, in: imported) }
     }
 
     @Test func aRedirectToAClientsURLIsReported() throws {

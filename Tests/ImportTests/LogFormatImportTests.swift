@@ -10,6 +10,9 @@ import Testing
             "${body_bytes_out} ${client_header:host} ${client_header:x-forwarded-for}"
         ),
         (#"escape=json '@cee: {"a":"$http_referer","b":$connection}'"#, #"@cee: {"a":"${referer|}","b":null}"#),
+        ("'$status $server_protocol'", "${status} ${map:http-version|}"),
+        ("'$request'", "An invalid request is logged without its request line and headers"),
+        ("'$host $request_uri'", "Hosts and absolute URLs keep the client's spelling"),
         ("'$uri$is_args'", "${path}${map:is-args|}"),
         ("'$uri $time_iso8601'", "before any rewrite or fallback for uri"),
         ("'$uri $time_iso8601'", "a similar value for time_iso8601"),

@@ -84,6 +84,11 @@ import Testing
         #expect(try imported.route(for: "/a").fastCGIByPool.isEmpty && imported.diagnostics.contains { $0.needsAction })
     }
 
+    @Test(arguments: ["also covers /A and /a/", "instead of 499", "repeated headers joined"])
+    func generalDifferencesAreReported(phrase: String) throws {
+        expect(phrase, in: try site("location /data { return 404; } PHP"))
+    }
+
     @Test func scriptsThatAreRewrittenToAFrontController() throws {
         let imported = try site(
             #"""

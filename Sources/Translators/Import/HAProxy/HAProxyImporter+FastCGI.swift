@@ -98,8 +98,10 @@ extension HAProxyImporter {
         diagnostics.addGeneral(
             "Scripts get SERVER_NAME without a port, REQUEST_URI as the client sent it, a REMOTE_USER only if Apus has "
                 + "authenticated one, DOCUMENT_URI and no PATH_TRANSLATED. A path that names no .php script gets 404, "
-                + "and a rule that protects a script also covers the paths after it."
+                + "and a rule that protects a script also covers the paths after it. SERVER_PROTOCOL is always "
+                + "HTTP/1.1, CONTENT_LENGTH is empty without a body, and there is no AUTH_TYPE."
         )
+        diagnostics.addGeneral(ImportedFastCGI.headerDifferences)
         return settings
     }
 

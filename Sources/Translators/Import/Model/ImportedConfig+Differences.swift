@@ -29,8 +29,8 @@ extension ImportedConfig {
             ),
             (
                 !routes.isEmpty,
-                "Routes match the normalized path, so a rule that allows /a also allows /a;x. Apus resolves dot segments (/./ and /../) for "
-                    + "backends too, which breaks signatures that cover such a path. A rewrite may remove path parameters such as ;v=1."
+                "Routes match the normalized path, so a rule that allows /a also allows /a;x, and one that protects it also covers /A and /a/. Apus resolves dot "
+                    + "segments (/./ and /../) for backends too, which breaks signatures that cover such a path. A rewrite may remove path parameters such as ;v=1."
             ),
             (
                 hasVariables || has("rewrite.path_prefix") || has("rewrite.path")

@@ -10,6 +10,9 @@ enum ImportedFastCGI {
 
     static let pathInfoAdvice: String = "Apus splits a path only after the first .php script: set 'fastcgi' manually"
 
+    static let headerDifferences: String =
+        "Scripts get repeated headers joined, and no HTTP_CONNECTION or HTTP_TRANSFER_ENCODING."
+
     /// Whether a regex splits a path after `.php`, such as `^(.+?\.php)(/.*)$`.
     static func isUsualPathInfoRegex(_ regex: String) -> Bool {
         regex.contains(compiledOnce(#/^\^\(/?\.[+*]\??\\\.php\)\(\|?\\?/?\.[+*]\|?\)\??\$$/#))

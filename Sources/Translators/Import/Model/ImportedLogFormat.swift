@@ -5,7 +5,8 @@ struct ImportedLogFormat {
     /// How every access log of Apus differs from those of nginx and HAProxy.
     static let generalDifference: String =
         "The access log has each request's arrival time in UTC, a user only if Apus has authenticated one, and "
-        + "REDACTED for secrets in URLs."
+        + "REDACTED for secrets in URLs. Hosts and absolute URLs keep the client's spelling. An invalid request is "
+        + "logged without its request line and headers."
 
     private(set) var text: String = ""
     /// The contexts in which the variables stand.

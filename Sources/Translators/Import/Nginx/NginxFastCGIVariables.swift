@@ -19,7 +19,8 @@ struct NginxFastCGIVariables {
         "Scripts get the variables of fastcgi.conf, with the requested host as SERVER_NAME, the port of the Host header "
         + "in SERVER_PORT and HTTP_HOST, HTTP/1.1 as SERVER_PROTOCOL, no version in SERVER_SOFTWARE, and a REMOTE_USER "
         + "only if Apus has authenticated one. PATH_INFO is always decoded, never empty, and part of DOCUMENT_URI; "
-        + "there is no PATH_TRANSLATED. A protection of /a.php also covers /a.php/x, and one of /x covers /index.php/x."
+        + "there is no PATH_TRANSLATED. A protection of /a.php also covers /a.php/x, and one of /x covers /index.php/x. "
+        + "If an HTTP/1 client leaves early, the log may have the script's status instead of 499."
 
     private let scope: NginxScope
     private let diagnostics: ImportDiagnosticCollector
@@ -84,6 +85,7 @@ struct NginxFastCGIVariables {
     /// Returns `fastcgi.params` for the scripts in `root`.
     func params(root: String, resolvesLinks: Bool) throws(ImportedFastCGI.Unsupported) -> Settings {
         diagnostics.addGeneral(Self.generalDifferences)
+        diagnostics.addGeneral(ImportedFastCGI.headerDifferences)
         var params: Settings = Settings()
         for directive in directives where directive.firstArgument != "SCRIPT_FILENAME" {
             let (name, text): (String, String) = (directive.firstArgument, value(of: directive) ?? "$")

@@ -6,7 +6,7 @@ extension NginxImporter {
     /// The variables whose translation is particular to the access log.
     private static let logVariables: [String: String] = [
         "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
-        "server_protocol": "protocol", "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
+        "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
         "body_bytes_sent": "body_bytes_out", "bytes_sent": "bytes_out", "request_length": "bytes_in",
         "upstream_addr": "backend", "upstream_response_time": "answered_s", "upstream_connect_time": "sent_s",
         "upstream_header_time": "answered_s", "ssl_protocol": "tls_version", "http_user_agent": "user_agent",
