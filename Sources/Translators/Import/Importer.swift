@@ -116,21 +116,10 @@ package struct Importer {
         config.comments.insert(contentsOf: diagnostics.leadingComments.filter { !written.contains($0) }, at: 1)
         return Outcome(
             generatedYAML: YAMLWriter.render(config),
-            diagnostics: Self.reportOrder(of: diagnostics.recordedDiagnostics),
+            diagnostics: Self.sortedForReport(diagnostics.recordedDiagnostics),
             validationErrors: errors,
             setupCommands: commands
         )
-    }
-
-    private static func reportOrder(of all: [ImportDiagnostic]) -> [ImportDiagnostic] {
-        // A directive with a caveat is not also listed under "nothing to do".
-        let reported: Set<String> = Set(
-            all.filter { $0.severity != .unneeded }.map { "\($0.position) \($0.directive)" }
-        )
-        return all.filter { $0.severity != .unneeded || !reported.contains("\($0.position) \($0.directive)") }
-            .enumerated().sorted {
-                ($0.element.severity, $0.offset) < ($1.element.severity, $1.offset)
-            }.map(\.element)
     }
 
     /// Sorts by severity; a directive with a caveat is not also listed under "nothing to do".
