@@ -62,9 +62,9 @@ extension ErrorMessageTests {
             "node.state_directory: must be the absolute path of a directory, got state"
         ),
         ErrorCase(
-            Sample.root("node: {state_directory: /var/lib/apus/}"),
+            Sample.root("node: {state_directory: /}"),
             "8:25",
-            #"node.state_directory: must be the absolute path of a directory, got "/var/lib/apus/""#
+            #"node.state_directory: must be the absolute path of a directory other than /, got "/""#
         ),
         ErrorCase(Sample.root("node: {threads: 0}"), "8:17", "node.threads: must be 1 to 256, got 0"),
         ErrorCase(Sample.root("node: {threads: many}"), "8:17", "node.threads: must be auto or 1 to 256, got many"),

@@ -117,7 +117,7 @@ import Testing
     }
 
     @Test func eachListedDirectoryIsAllowed() throws {
-        let own = "rollout: {directory: [/var/www, /run/php]}"
+        let own = "rollout: {directory: [/var/www, /run/php/]}"
         let directories = try #require(Configuration.load(yaml: own, file: "") { _ in nil }.rollouts).allowedDirectories
         let files = Self.site("files: /var/www/a, pool: p", more: "pools: {p: {backends: ['unix:/run/php/a.sock']}}")
         #expect(try load(files, own: own, directories: directories).pools.count == 1)

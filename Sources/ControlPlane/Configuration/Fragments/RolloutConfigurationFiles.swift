@@ -13,7 +13,7 @@ extension Configuration {
             guard let section = ConfigurationSection(field, keys: ["directory", "token_file"]) else { return nil }
             var rollouts = Self()
             if let list = section.field("directory")?.list(of: "directories", limit: maxDirectories) {
-                rollouts.allowedDirectories = list.compactMap { $0.absolutePath(of: "a directory") }
+                rollouts.allowedDirectories = list.compactMap { $0.directoryPath() }
             }
             rollouts.tokenFile = section.readOptional("token_file") { field in
                 let path = field.absolutePath(of: "a file")

@@ -112,6 +112,14 @@ struct ConfigurationValue {
         return resolveRolloutPath(path, in: rolloutFiles, allowsRolloutFile: allowsRolloutFile)
     }
 
+    /// Parses the absolute path of a directory other than `/`, and removes a final slash.
+    func directoryPath() -> String? {
+        guard let path = value.scalar, path.hasSuffix("/") else { return absolutePath(of: "a directory") }
+        return text(expecting: "the absolute path of a directory other than /") {
+            $0.hasPrefix("/") && $0.count > 1 && !$0.hasSuffix("//") && NameSyntax.isPrintable($0)
+        }.map { String($0.dropLast()) }
+    }
+
     func integer(in range: ClosedRange<Int>) -> Int? {
         if let number = value.scalar.flatMap(QuantitySyntax.parseInteger), range.contains(number) { return number }
         reportExpected("\(range.lowerBound) to \(range.upperBound)")

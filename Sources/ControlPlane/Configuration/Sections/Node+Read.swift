@@ -18,7 +18,7 @@ extension Configuration.NodeSettings {
                 return field.integer(in: threadsRange)
             },
             stateDirectory: section.read("state_directory", default: defaults.stateDirectory) {
-                $0.absolutePath(of: "a directory")
+                $0.directoryPath()
             }
         )
         node.isStateDirectoryDefault = section.field("state_directory") == nil
