@@ -37,7 +37,7 @@ struct ProtectedFileTests {
     func headers() async throws {
         let headers = [
             "Content-Type: application/pdf", "Content-Disposition: attachment", "Set-Cookie: a=1", "Set-Cookie: b=2",
-            "ETag: \"app\"", "Content-Encoding: gzip", "Content-Length: 4\r\n\r\n",
+            "ETag: \"app\"", "Content-Encoding: gzip", "X-Frame-Options: DENY", "Content-Length: 4\r\n\r\n",
         ]
         // The body is the empty line that the backend adds, and one more.
         try await serve(headers: headers.joined(separator: "\r\n")) { node, _, _ in
@@ -46,7 +46,7 @@ struct ProtectedFileTests {
             #expect(response.status == 200 && response.text == "0123456789")
             #expect(response.values("content-type") == ["application/pdf"])
             #expect(response["content-disposition"] == "attachment" && response.values("set-cookie") == ["a=1", "b=2"])
-            #expect(response["cache-control"] == "private")
+            #expect(response["cache-control"] == "private" && response["x-frame-options"] == "DENY")
             #expect(response["x-accel-redirect"] == nil && response["content-encoding"] == nil)
             let etag = try #require(response["etag"])
             #expect(etag != "\"app\"")

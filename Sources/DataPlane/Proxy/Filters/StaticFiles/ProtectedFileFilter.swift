@@ -50,7 +50,7 @@ private final class ProtectedDownload: FileSender, @unchecked Sendable {
     /// The backend's headers that apply to the file, besides `Content-Type`.
     private static let keptHeaders: [StaticString] = [
         "content-disposition", "cache-control", "cdn-cache-control", "expires", "vary", "set-cookie",
-        "content-security-policy", "x-content-type-options",
+        "content-security-policy", "x-content-type-options", "x-frame-options", "strict-transport-security",
     ]
 
     private let filter: ProtectedFileFilter
