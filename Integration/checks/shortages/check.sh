@@ -15,8 +15,8 @@ source "$APUS_ROOT/Integration/support/servers.sh"
 source "$SUPPORT/checks.sh"
 
 export PYTHONPATH=$SUPPORT/recorder
-for name in descriptors memory threads stalled_log hung_log_disk full_upload_disk hung_upload_disk member_disk full_override_table \
-    slow_start shared_socket lost_access; do
+for name in descriptors cached_files memory threads stalled_log hung_log_disk full_upload_disk hung_upload_disk member_disk \
+    full_override_table slow_start shared_socket lost_access; do
     mkdir "$WORK/$name"
     # Some scenarios mount mock cgroup files or a disk.
     run_checks "$name" unshare --mount python3 -B "$(dirname "$0")/scenarios.py" "$APUS" "$WORK/$name" "$name"

@@ -71,13 +71,17 @@ def drain(node):
     return status, json.loads(body)
 
 
-def descriptors():
+def with_descriptors(limit: int) -> Program:
     wrapper = WORK / "limited"
-    wrapper.write_text(f'#!/bin/sh\nexec prlimit --nofile=128 "{PROGRAM.path}" "$@"\n')
+    wrapper.write_text(f'#!/bin/sh\nexec prlimit --nofile={limit} "{PROGRAM.path}" "$@"\n')
     wrapper.chmod(0o755)
+    return Program(wrapper)
+
+
+def descriptors():
     pools = POOLS | {"echo": {"backends": [backends.start("echo", backends.Datagram)]}}
     listeners = {"web": {"address": ANY, "pool": "web"}, "udp": {"address": ANY, "protocol": "udp", "pool": "echo"}}
-    node = start("a", program=Program(wrapper), listeners=listeners, pools=pools)
+    node = start("a", program=with_descriptors(128), listeners=listeners, pools=pools)
     web, udp, log = node.address("web"), node.address("udp"), WORK / "a.yaml.log"
     senders = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(150)]
 
@@ -98,6 +102,35 @@ def descriptors():
         client.close()
     check("denied UDP sessions end", until("their end", lambda: send() or len(os.listdir(f"/proc/{node.process.pid}/fd")) < 64))
     check("the node serves again", until("a response", lambda: get(web) == 200))
+
+
+def cached_files() -> None:
+    routes = [{"match": {"path": "/web"}, "respond": {"status": 204}}, {"files": str(WORK)}]
+    node = start("a", program=with_descriptors(256), listeners={"web": {"address": ANY, "routes": routes}})
+    address, table = node.address("web"), Path(f"/proc/{node.process.pid}/fd")
+    for number in range(32):
+        (WORK / f"{number}.txt").write_text("text")
+
+    def fill_cache() -> bool:
+        statuses = {get(address, f"/{number}.txt") for number in range(32)}
+        return statuses == {200} and len(os.listdir(table)) >= idle + 28
+
+    def is_served(client: http.client.HTTPConnection) -> bool:
+        try:
+            client.request("GET", "/web")
+            return client.getresponse().status == 204
+        except ConnectionError:
+            return False
+
+    idle = len(os.listdir(table))
+    for attempt in ["first", "second"]:
+        until("cached files", fill_cache)
+        # Traffic may use 222 descriptors, so these clients fit only without the files.
+        clients = [http.client.HTTPConnection(*address, timeout=PATIENCE) for _ in range(210 - idle)]
+        check(f"cached files give way to the {attempt} wave of clients", sum(map(is_served, clients)), len(clients))
+        for client in clients:
+            client.close()
+        until("the clients to leave", lambda: len(os.listdir(table)) <= idle + 4)
 
 
 def memory():

@@ -64,7 +64,7 @@ final class DirectoryHandle {
                     clinux_open_file(Int(CLINUX_OPEN_FILE), Int(directory), $0.baseAddress, &opening, size)
                 }
             }
-            guard descriptor < DescriptorBudget.ceiling(for: .traffic) else {
+            guard DescriptorBudget.admit(CInt(descriptor), for: .traffic) else {
                 close(CInt(descriptor))
                 throw .tooManyOpen
             }

@@ -106,7 +106,7 @@ package final class OpenFileCache {
         }
         let file: ServedFile = try open(known)
         guard Self.fileCount.load(ordering: .relaxed) < Self.maxFiles, key.path.count <= Self.maxPathBytes,
-            Self.isSpare(file.file.descriptor), !file.metadata.isFromFuture
+            DescriptorBudget.isSpare(file.file.descriptor), !file.metadata.isFromFuture
         else { return file }
         self.files[key] = file
         Self.count(1)
@@ -132,13 +132,11 @@ package final class OpenFileCache {
     {
         for known in self.directories where known.origin === origin && known.path == path { return known.handle }
         let handle: DirectoryHandle = try open()
-        if self.directories.count < Self.maxDirectories, Self.isSpare(handle.descriptor) {
+        if self.directories.count < Self.maxDirectories, DescriptorBudget.isSpare(handle.descriptor) {
             self.directories.append(Directory(origin: origin, path: path, handle: handle))
         }
         return handle
     }
-
-    private static func isSpare(_ descriptor: CInt) -> Bool { descriptor < DescriptorBudget.ceiling(for: .idle) }
 
     /// Moves files to or from the caches' count, so that idle ones do not use up the limit of downloads.
     private static func count(_ change: Int) {

@@ -42,9 +42,9 @@ final class SplicePipe {
         // splice(2) has no counterpart of MSG_NOSIGNAL.
         signal(SIGPIPE, SIG_IGN)
         _ = fcntl(ends[1], CLINUX_SET_PIPE_SIZE, Self.preferredCapacity)
-        // The pipe is optional, so it leaves the upper half of the budget to connections.
-        let isWithinBudget: Bool = Int(ends[1]) < DescriptorBudget.ceiling(for: .traffic) / 2
-        if !isWithinBudget || fcntl(ends[1], CLINUX_GET_PIPE_SIZE) < Self.minCapacity { self.close() }
+        if !DescriptorBudget.isSpare(ends[1]) || fcntl(ends[1], CLINUX_GET_PIPE_SIZE) < Self.minCapacity {
+            self.close()
+        }
     }
 
     /// Closes the pipe, which discards its contents.

@@ -23,6 +23,7 @@ package enum DescriptorBudget {
 
     private static let limit: Atomic<Int> = Atomic(.max)
     private static let isShort: Atomic<Bool> = Atomic(false)
+    private static let releases: Mutex<[@Sendable () -> Void]> = Mutex([])
 
     /// Applies the open file limit; each of `threads` may briefly hold one descriptor that it has to give back.
     ///
@@ -41,12 +42,27 @@ package enum DescriptorBudget {
         return limit - min(max(limit / 8, 16), 256) * use.rawValue / 4
     }
 
+    /// Whether a descriptor may be kept only to save time; the upper half of the budget is left to connections.
+    package static func isSpare(_ descriptor: CInt) -> Bool { Int(descriptor) < self.ceiling(for: .traffic) / 2 }
+
+    /// Calls `release` once, on any thread, when no descriptor is spare, which is well before a use is denied one.
+    package static func whenNoneIsSpare(_ release: @escaping @Sendable () -> Void) {
+        self.releases.withLock { $0.append(release) }
+    }
+
+    /// Whether a use may keep a descriptor that it has just opened.
+    package static func admit(_ descriptor: CInt, for use: Use) -> Bool {
+        if self.isSpare(descriptor) { return true }
+        for release in self.releases.withLock({ exchange(&$0, with: []) }) { release() }
+        return Int(descriptor) < self.ceiling(for: use)
+    }
+
     /// Makes a system call that returns a new descriptor; returns -1 with `EMFILE` if the use has none left.
     package static func open(for use: Use, _ call: () -> CInt) -> CInt {
         // During a shortage, look first, so that a client stays in the accept queue instead of being disconnected.
         if !self.isShort.load(ordering: .relaxed) || self.hasRoom(for: use) {
             let descriptor: CInt = call()
-            if Int(descriptor) < self.ceiling(for: use) { return descriptor }
+            if self.admit(descriptor, for: use) { return descriptor }
             close(descriptor)
             self.isShort.store(true, ordering: .relaxed)
         }
@@ -59,6 +75,6 @@ package enum DescriptorBudget {
         let probe: CInt = socket(AF_UNIX, CInt(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard probe >= 0 else { return errno != EMFILE }
         close(probe)
-        return Int(probe) < self.ceiling(for: use)
+        return self.admit(probe, for: use)
     }
 }
