@@ -13,6 +13,7 @@ import Testing
         ("'$status $server_protocol'", "${status} ${map:http-version|}"),
         ("'$request'", "An invalid request is logged without its request line and headers"),
         ("'$host $request_uri'", "Hosts and absolute URLs keep the client's spelling"),
+        ("'$content_length'", "A chunked upload is logged without its length"),
         ("'$uri$is_args'", "${path}${map:is-args|}"),
         ("'$uri $time_iso8601'", "before any rewrite or fallback for uri"),
         ("'$uri $time_iso8601'", "a similar value for time_iso8601"),

@@ -84,7 +84,7 @@ import Testing
         #expect(try imported.route(for: "/a").fastCGIByPool.isEmpty && imported.diagnostics.contains { $0.needsAction })
     }
 
-    @Test(arguments: ["also covers /A and /a/", "instead of 499", "repeated headers joined"])
+    @Test(arguments: ["also covers /A and /a/", "instead of 499", "instead of getting 405", "repeated headers joined"])
     func generalDifferencesAreReported(phrase: String) throws {
         expect(phrase, in: try site("location /data { return 404; } PHP"))
     }

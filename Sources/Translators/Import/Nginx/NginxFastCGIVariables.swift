@@ -20,7 +20,8 @@ struct NginxFastCGIVariables {
         + "in SERVER_PORT and HTTP_HOST, HTTP/1.1 as SERVER_PROTOCOL, no version in SERVER_SOFTWARE, and a REMOTE_USER "
         + "only if Apus has authenticated one. PATH_INFO is always decoded, never empty, and part of DOCUMENT_URI; "
         + "there is no PATH_TRANSLATED. A protection of /a.php also covers /a.php/x, and one of /x covers /index.php/x. "
-        + "If an HTTP/1 client leaves early, the log may have the script's status instead of 499."
+        + "If an HTTP/1 client leaves early, the log may have the script's status instead of 499. "
+        + "OPTIONS for a directory runs its index script instead of getting 405."
 
     private let scope: NginxScope
     private let diagnostics: ImportDiagnosticCollector

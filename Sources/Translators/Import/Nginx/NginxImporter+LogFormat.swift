@@ -64,6 +64,9 @@ extension NginxImporter {
         for (value, names) in differences where !names.isEmpty {
             reportBehaviorDifference(directive, "Apus logs \(value) for \(names.joined(separator: ", "))")
         }
+        if names.contains("content_length") {
+            diagnostics.addGeneral("A chunked upload is logged without its length.")
+        }
         let isEscapedAlike: Bool =
             escape == "escape=json"
             ? !format.contexts.contains(.plain) : escape == "escape=default" && format.contexts.isSubset(of: [.plain])
