@@ -146,8 +146,11 @@ struct BackendHealthTests {
         try await serve(switchable.backend, other.backend, pool: check) { node in
             try await node.untilReady()
             let client = try node.client()
+            // The event loop may learn of the second backend just after the node has become ready.
+            while switchable.traffic == 0 || other.traffic == 0 { #expect(try client.get().status == 200) }
+            let earlier = switchable.traffic
             for _ in 0..<4 { #expect(try client.get().status == 200) }
-            #expect(switchable.traffic == 2)
+            #expect(switchable.traffic == earlier + 2)
             switchable.status.update { $0 = 500 }
             // Allow for a check that was already in flight.
             try switchable.untilChecked(5)
