@@ -259,8 +259,6 @@ def full_upload_disk() -> None:
     def peak() -> int:
         return int(Path(f"/proc/{node.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) >> 10
 
-    before = peak()
-    check("an upload larger than max_memory passes in little memory", (upload(address, 300), peak() - before < 48), (200, True))
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "small", state], check=True)
     check("one client cannot take all the space", (upload(address, 40), has_logged("its client's share")), (503, True))
     check("its file is freed", until("free space", lambda: shutil.disk_usage(state).used < 1 << 20))
@@ -273,6 +271,11 @@ def full_upload_disk() -> None:
     subprocess.run(["mount", "-t", "tmpfs", "-o", "ro", "unwritable", state], check=True)
     node.ask("PUT", "/v1/pools/web/backends/one", '{"drain": false}')
     check("without a writable disk, memory is the limit", [upload(address, size) for size in (20, 40)], [200, 503])
+    # This upload comes last, because it counts against its pool's share until the disk has freed its blocks.
+    for _ in range(2):
+        subprocess.run(["umount", "--lazy", state], check=True)
+    before = peak()
+    check("an upload larger than max_memory passes in little memory", (upload(address, 300), peak() - before < 48), (200, True))
 
 
 def hung_upload_disk() -> None:
