@@ -18,7 +18,7 @@ import Testing
         server = StaticFileServer(files)
     }
 
-    /// Requests a file as an event loop does, in an iteration of its own.
+    /// Requests a file as an event loop does, in a separate iteration.
     private func find(_ path: String) throws(StaticFileError) -> OpenFile? {
         let lookup = StaticFileLookup(path: Array(path.utf8), isHeadRequest: false) {
             "\($0)" == "accept-encoding" ? Array("gzip".utf8) : []

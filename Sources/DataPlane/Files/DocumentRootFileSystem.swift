@@ -26,7 +26,7 @@ final class DocumentRootFileSystem: Sendable {
     var isNetworkFileSystem: Bool { self.hasSeenNetworkFileSystem.load(ordering: .relaxed) }
     var isKnownToBeLocal: Bool { self.hasSeenLocalFileSystem.load(ordering: .relaxed) && !self.isNetworkFileSystem }
 
-    /// Opens the directory, which is done anew for requests because many sites deploy by switching a symlink.
+    /// Opens the directory, which is repeated for requests because many sites deploy by switching a symlink.
     func open(mayBlock: Bool) throws(StaticFileError) -> DirectoryHandle {
         guard mayBlock || self.isKnownToBeLocal else { throw .wouldBlock }
         let directory: DirectoryHandle = try DirectoryHandle(self.path, mayBlock: mayBlock)

@@ -5,7 +5,7 @@ import Synchronization
 
 /// Keeps the local files that one event loop serves open.
 ///
-/// Each use checks that the file's name still leads to the unchanged file, and reads the content anew. An open file
+/// Each use checks that the file's name still leads to the unchanged file, and rereads the content. An open file
 /// keeps its name in the kernel's memory, so the check does not wait for a disk.
 ///
 /// The requests of one event loop iteration share open directories, and plain GETs also share small files' content. A

@@ -144,7 +144,7 @@ extension SocketConnection {
     func sendNow(_ file: OpenFile, _ byteRange: Range<Int>) -> SendFileResult {
         assert(self.loop.isOnLoopThread)
         self.sendBatchedWriteIfAny()
-        // A segment of its own for the head pays only if the client can process it during a long transfer.
+        // A separate segment for the head pays only if the client can process it during a long transfer.
         if self.needsFlush { self.sendQueued(isMoreComing: byteRange.count <= 128 << 10) }
         guard self.acceptsWrites, !self.isConnecting else { return .full }
         guard self.output.queue.isEmpty, !self.output.isSendBufferFull else { return self.pauseSendFileUntilWritable() }

@@ -27,7 +27,7 @@ extension NginxImporter {
             "the script runs for the directories found on this host, up to \(Self.indexSearchLimits.count) in a location: "
                 + "add routes for later or deeper ones"
         )
-        // Apus finds only index.php by itself, so any other script is the fallback of a route of its own.
+        // Apus finds only index.php by itself, so any other script is the fallback of a separate route.
         func isOwn(_ path: String) -> Bool { scope.location(for: path)?.directive == location?.directive }
         let scripts: ArraySlice<String> = found.filter {
             isOwn(Self.baseDirectory(of: $0)) && scope.location(for: $0)?.servesOnlyStaticFiles == false
