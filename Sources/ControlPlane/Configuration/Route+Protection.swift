@@ -34,11 +34,20 @@ extension Route {
 
     /// Whether both routes serve the same resource for a path.
     package func hasSameContent(as other: Route) -> Bool {
-        self.target == other.target && self.rewrite.path == other.rewrite.path
-            && (self.isProxied || self.staticFiles?.directory == other.staticFiles?.directory)
+        self.rewrite.path == other.rewrite.path && self.hasSameSource(as: other)
     }
 
-    private var isProxied: Bool { self.localResponseSettingName == nil }
+    /// Whether this route passes paths unchanged to the backends or the directory to which the other rewrites them.
+    package func servesUnchanged(_ other: Route) -> Bool {
+        self.rewrite.path == nil && self.rewrite.host == other.rewrite.host && self.hasSameSource(as: other)
+            && self.fastCGIByPool == other.fastCGIByPool
+    }
+
+    private func hasSameSource(as other: Route) -> Bool {
+        self.target == other.target && (self.isProxied || self.staticFiles?.directory == other.staticFiles?.directory)
+    }
+
+    package var isProxied: Bool { self.localResponseSettingName == nil }
 }
 
 extension Route.Match {

@@ -27,7 +27,7 @@ struct HTTPFilterChainDryRun {
             return self.record(filterName: "protected_files", filter.onRequest(request, context))
         case is CORSPreflightFilter: return self.record(filterName: "cors", filter.onRequest(request, context))
         case is CompressionFilter: return self.record(filterName: "compression", filter.onRequest(request, context))
-        case is CacheFilter, is ScriptAliasFilter, is DeferredResultFilter: return filter.onRequest(request, context)
+        case is CacheFilter, is AliasFilter, is DeferredResultFilter: return filter.onRequest(request, context)
         case let marker as ProtectionMarker:
             return marker.cause.map { self.recordSkipped(filterName: "protection", result: $0) } ?? .next
         case let filter as PurgeFilter:

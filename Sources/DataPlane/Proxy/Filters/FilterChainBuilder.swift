@@ -90,7 +90,7 @@ struct FilterChainBuilder {
                 ProtectedFileFilter(shareRoute, share),
                 StaticFileFilter(share),
                 ScriptPrefixRedirectFilter(share),
-                ScriptAliasFilter(share),
+                AliasFilter(shareRoute, share),
                 share.mirror.map(MirrorFilter.init),
                 self.resources.cache.flatMap { CacheFilter(effective, of: self.listener, cache: $0) },
             ]

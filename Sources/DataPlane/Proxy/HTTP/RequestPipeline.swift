@@ -66,7 +66,8 @@ struct RequestPipeline {
     func proceed(from position: Position, with result: FilterResult) -> RequestDestination {
         switch result {
         case .next: return self.runFilters(position.chain, startingAt: position.index + 1, then: position.nextStep)
-        case .checkAliases(let aliases, let result): return self.check(aliases, at: position, then: result)
+        case .checkAliases(let aliases, let target, let result):
+            return self.check(aliases, target, at: position, then: result)
         case .respond(let response, let body):
             self.addProtectionCause(at: position)
             return self.prepareRequest(for: .response(response, body: body))
@@ -219,7 +220,8 @@ struct RequestPipeline {
             let actions = snapshot.settings.router.actions(at: index, inGroup: group).actionsForSplitTarget(
                 using: exchange.worker.random.next()
             )
-            let chain = snapshot.settings.filterChains[actions]
+            var chain: FilterChain? = snapshot.settings.filterChains[actions]
+            if chain?.onlyChecksAliases == true, !snapshot.settings.router.hasProtections { chain = nil }
             if let plan { return self.run(plan, for: actions, before: chain?.filters ?? [], then: .resolveRouteTarget) }
             return self.withCredentialsRemoved(by: chain, restoresHead: true) { pipeline in
                 pipeline.setRoute(actions, chain)
@@ -288,20 +290,28 @@ struct RequestPipeline {
         }
     }
 
-    /// Applies the protections of other paths to the request's file or script, and then a filter's decision.
+    /// Applies the protections of other paths to the request's resource, and then a filter's decision.
     @inline(never)
-    private func check(_ aliases: [PathAlias], at position: Position, then result: FilterResult) -> RequestDestination {
+    private func check(
+        _ aliases: [PathAlias],
+        _ target: RewriteTarget?,
+        at position: Position,
+        then result: FilterResult
+    ) -> RequestDestination {
         guard let route = self.exchange.matchedRoute?.actions.routePosition else {
             preconditionFailure("the request has no route")
         }
         let (settings, request, budget) = (self.snapshot.settings, self.request, self.exchange.worker.routeMatchBudget)
-        guard settings.router.mayProtect(aliases, from: route) else {
+        let target: RewriteTarget? = target.flatMap { settings.router.mayProtect($0) ? $0 : nil }
+        guard target != nil || settings.router.mayProtect(aliases, from: route) else {
             return self.proceed(from: position, with: result)
         }
         budget.reset()
         let body: RequestBodyView = self.exchange.parser.request.framing == .none ? .unusable : .unread
         var search = ProtectionSearch(in: settings.router, for: request, matching: route, body: body, budget: budget)
-        guard case .found(let protections) = search.run(for: aliases) else { return self.rejectAmbiguousRoute() }
+        guard case .found(let protections) = search.run(for: aliases, target: target) else {
+            return self.rejectAmbiguousRoute()
+        }
         guard
             let plan = ProtectionPlan(
                 protections,

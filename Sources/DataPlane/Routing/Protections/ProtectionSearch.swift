@@ -1,26 +1,6 @@
 import ApusConfiguration
 package import HTTPWire
 
-/// A route whose authentication or denial applies to a request that another route has matched.
-package struct AppliedProtection {
-    package enum Reason {
-        /// The route matches the path in another case, with or without a final slash, or as some backends split it.
-        case spelling
-        /// The route matches GET, whose handler also serves the HEAD request.
-        case method
-        /// The route matches another path of the requested file or script.
-        case alias
-        /// The matched route has taken the request from this later one.
-        case hiddenRoute
-    }
-
-    package let position: RouteTablePosition
-    package let target: RouteTarget
-    package let reason: Reason
-    /// Whether the route responds itself, instead of authenticating the request.
-    package let denies: Bool
-}
-
 /// Finds the routes that protect a request's resource, besides the route that the request has matched.
 ///
 /// Must not outlive the request's view.
@@ -34,7 +14,7 @@ package struct ProtectionSearch {
     }
 
     /// A route, ordered as for matching.
-    private struct Entry: Comparable {
+    struct Entry: Comparable {
         let group: CompiledRouteGroup
         /// The group's position among those that the request's host selects.
         let rank: Int
@@ -61,13 +41,15 @@ package struct ProtectionSearch {
     private let body: RequestBodyView
     private let budget: RuleMatchingCPUBudget
     private let groups: [CompiledRouteGroup]
-    private let path: LenientPath.Subject
+    var path: LenientPath.Subject
     private let rawPath: UnsafeRawBufferPointer
-    private let matched: Entry
+    var matched: Entry
     /// The route that would take the request if the matched one were no fallback; nil if none would.
-    private var regular: Entry?
+    var regular: Entry?
     /// Whether a route between the fallback and the regular one accepts the path, but only from other clients.
-    private var hasAllowList: Bool = false
+    var hasAllowList: Bool = false
+    /// Paths that a rewrite produces whatever the client sends; empty unless the search is for its target.
+    var rewriteSamples: [LenientPath.Subject] = []
     private var needsBody: Bool = false
 
     /// Prepares a search for a request that has matched the route at `position`.
@@ -95,27 +77,28 @@ package struct ProtectionSearch {
 
     /// Searches for other spellings of the request's path, and for hidden routes.
     package mutating func run() -> Outcome {
-        var found: [AppliedProtection] = []
-        if self.matched.route.servesContent {
-            found = self.protections(of: self.path)
-            for reading in PathReadings.alternatives(of: self.rawPath) {
-                found += self.protections(of: LenientPath.Subject(reading), isReading: true)
-            }
-        }
+        let found: [AppliedProtection] =
+            self.matched.route.servesContent
+            ? self.protections(ofPathAnd: PathReadings.alternatives(of: self.rawPath)) : []
         return self.budget.isRouteMatchAborted ? .aborted : self.needsBody ? .needsBody : .found(found)
     }
 
-    /// Searches for other paths of the request's file or script.
+    /// Searches for other paths of the request's file or script, and for the target of its rewrite.
     ///
     /// The request can no longer wait for its body, so a protection's body condition counts as met.
-    package mutating func run(for aliases: [PathAlias]) -> Outcome {
-        let found: [AppliedProtection] = aliases.flatMap { self.protections(of: .init($0.path), alias: $0) }
+    package mutating func run(for aliases: [PathAlias], target: RewriteTarget?) -> Outcome {
+        var found: [AppliedProtection] = aliases.flatMap { self.protections(of: .init($0.path), alias: $0) }
+        if let target { found += self.protections(of: target) }
         return self.budget.isRouteMatchAborted ? .aborted : .found(found)
     }
 
     // MARK: Rules
 
-    private mutating func protections(of subject: LenientPath.Subject, alias: PathAlias? = nil, isReading: Bool = false)
+    mutating func protections(ofPathAnd readings: [[UInt8]]) -> [AppliedProtection] {
+        self.protections(of: self.path) + readings.flatMap { self.protections(of: .init($0), isReading: true) }
+    }
+
+    mutating func protections(of subject: LenientPath.Subject, alias: PathAlias? = nil, isReading: Bool = false)
         -> [AppliedProtection]
     {
         var found: [AppliedProtection] = []
@@ -124,7 +107,8 @@ package struct ProtectionSearch {
             guard entry != self.matched, self.isInScope(entry, alias: alias),
                 let distance = self.distance(of: entry, to: subject), self.matchesHead(entry, orGet: true),
                 !isReading || self.depends(entry, onReading: subject),
-                self.isInEffect(entry, alias: alias, subject: subject), self.matchesBody(entry) != false
+                self.isInEffect(entry, alias: alias, subject: subject), !self.isPublished(entry),
+                self.matchesBody(entry) != false
             else { continue }
             let denies: Bool = entry.protection != .authentication
             if denies, let part = alias?.routePart, self.distance(of: entry, to: LenientPath.Subject(part)) != nil {
@@ -137,14 +121,7 @@ package struct ProtectionSearch {
                 self.isException($0, to: entry, for: subject, within: min(distance, .letterCase))
             }
             if isExempt { continue }
-            found.append(
-                AppliedProtection(
-                    position: entry.compiled.routePosition,
-                    target: entry.compiled.target,
-                    reason: self.reason(for: entry, alias: alias),
-                    denies: denies
-                )
-            )
+            found.append(AppliedProtection(entry, reason: self.reason(for: entry, alias: alias)))
             if denies { break }
         }
         return found
@@ -294,8 +271,7 @@ package struct ProtectionSearch {
     private mutating func findRegularRoute() {
         self.regular = nil
         for entry in self.candidates(for: self.path.path, in: \.routeIndex) where self.matched < entry {
-            guard self.path.path.withUnsafeBytes({ entry.compiled.path.matches($0, of: self.context(for: entry)) })
-            else { continue }
+            guard self.matchesPath(entry) else { continue }
             let route: Route = entry.route
             guard !route.match.dependsOnState, route.servesContent || entry.protection == .denial else { continue }
             if self.matchesHead(entry), self.matchesBody(entry) == true { return self.regular = entry }
@@ -313,7 +289,7 @@ package struct ProtectionSearch {
 
     // MARK: Matching
 
-    private func candidates(for key: [UInt8], in table: (CompiledRouteGroup) -> RouteIndex?) -> [Entry] {
+    func candidates(for key: [UInt8], in table: (CompiledRouteGroup) -> RouteIndex?) -> [Entry] {
         let host: UnsafeRawBufferPointer = self.request.parser.request.host.slice(of: self.request.headBytes)
         var entries: [Entry] = []
         for (rank, group) in self.groups.enumerated() {
@@ -326,16 +302,20 @@ package struct ProtectionSearch {
         return entries
     }
 
-    private func distance(of entry: Entry, to subject: LenientPath.Subject) -> LenientPath.Distance? {
+    func distance(of entry: Entry, to subject: LenientPath.Subject) -> LenientPath.Distance? {
         let context: RouteMatchContext = self.context(for: entry)
         return context.tryChargeCPUBudget(comparisons: Self.stepsPerRoute)
             ? entry.path.distance(to: subject, context) : nil
     }
 
+    func matchesPath(_ entry: Entry) -> Bool {
+        self.path.path.withUnsafeBytes { entry.compiled.path.matches($0, of: self.context(for: entry)) }
+    }
+
     private var isHeadRequest: Bool { self.request.parser.request.method == .head }
 
     /// Whether the request meets a route's conditions besides host, path and body; with `orGet`, HEAD passes for GET.
-    private func matchesHead(_ entry: Entry, orGet: Bool = false) -> Bool {
+    func matchesHead(_ entry: Entry, orGet: Bool = false) -> Bool {
         entry.compiled.firstFailedConditionAfterPath(
             self.context(for: entry, readsAttributes: true),
             ignoresMethod: orGet && self.isHeadRequest && entry.route.match.omitsHead
@@ -343,7 +323,7 @@ package struct ProtectionSearch {
     }
 
     /// Whether the request meets a route's body condition; nil if the body is unread.
-    private mutating func matchesBody(_ entry: Entry) -> Bool? {
+    mutating func matchesBody(_ entry: Entry) -> Bool? {
         guard let result = entry.compiled.matchBody(self.context(for: entry, readsAttributes: true)) else {
             return false
         }

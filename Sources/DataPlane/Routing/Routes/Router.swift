@@ -89,6 +89,13 @@ package final class Router: Sendable {
         }
     }
 
+    /// Whether a route may protect the target of a rewrite.
+    package func mayProtect(_ target: RewriteTarget) -> Bool {
+        ([target.path] + target.readings + target.aliases.map(\.path)).contains {
+            $0.withUnsafeBytes(self.prefilter.hasInitial)
+        }
+    }
+
     private func mayHide(_ position: RouteTablePosition) -> Bool {
         self.groups[position.groupIndex].protections?.mayHide[position.indexInGroup] == true
     }

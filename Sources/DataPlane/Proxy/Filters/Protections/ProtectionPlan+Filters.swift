@@ -77,6 +77,7 @@ extension AppliedProtection {
         case .spelling: "route #\(routeNumber) protects another spelling of this path"
         case .method: "route #\(routeNumber) protects GET, and so HEAD"
         case .alias: "route #\(routeNumber) protects this file or script under another path"
+        case .rewrite: "route #\(routeNumber) protects the rewritten path"
         case .hiddenRoute: "hidden route #\(routeNumber) protects this path"
         }
     }

@@ -66,8 +66,8 @@ enum FilterResult {
     ///
     /// No timeout applies unless the closure starts one.
     case suspend((SuspendedRequest) -> Void)
-    /// Apply the protections of other paths to the request's file or script, and then the given decision.
-    indirect case checkAliases([PathAlias], then: FilterResult)
+    /// Apply the protections of other paths to the request's resource, and then the given decision.
+    indirect case checkAliases([PathAlias], RewriteTarget?, then: FilterResult)
 }
 
 /// The reason a request is rejected instead of forwarded.

@@ -1,17 +1,18 @@
+import ApusConfiguration
 import FastCGI
 import HTTPWire
 import Routing
 
-/// Submits a request to the protections of the script that it will run.
-final class ScriptAliasFilter: HTTPFilter {
+/// Submits a request to the protections of the script that it will run, and of its rewritten path.
+final class AliasFilter: HTTPFilter {
     private let rules: Set<ScriptRule>
     private let prefixes: Set<[UInt8]>
 
-    /// Returns nil if the route has no FastCGI pool.
-    init?(_ route: RouteActions) {
-        self.rules = Set(route.settings.fastCGIByPool.values.map(\.rule))
-        self.prefixes = Set(route.settings.fastCGIByPool.values.map { Array($0.prefix.utf8) }.filter { !$0.isEmpty })
-        if self.rules.isEmpty { return nil }
+    /// Returns nil if the route neither has a FastCGI pool nor rewrites the path for its backends.
+    init?(_ route: Route, _ actions: RouteActions) {
+        self.rules = Set(actions.settings.fastCGIByPool.values.map(\.rule))
+        self.prefixes = Set(actions.settings.fastCGIByPool.values.map { Array($0.prefix.utf8) }.filter { !$0.isEmpty })
+        if self.rules.isEmpty, route.rewrite.path == nil || !route.isProxied { return nil }
     }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
@@ -23,6 +24,7 @@ final class ScriptAliasFilter: HTTPFilter {
                 self.rules.flatMap { $0.aliases(of: path) },
                 of: request,
                 rewrittenTo: RequestPath.normalized(path),
+                rawPath: rewritten,
                 publishedUnder: self.prefixes,
                 then: .next
             )
@@ -31,22 +33,24 @@ final class ScriptAliasFilter: HTTPFilter {
 }
 
 extension FilterResult {
-    /// Returns `result`, subject to the protections of `aliases`, which are based on the rewritten path.
+    /// Returns `result`, subject to the protections of the rewritten path and of `aliases`, which are based on it.
     ///
     /// A script's address is below its application's prefix, whichever rewrite has led to it.
     static func checking(
         _ aliases: [PathAlias],
         of request: RequestView,
         rewrittenTo path: [UInt8],
+        rawPath: [UInt8] = [],
         publishedUnder prefixes: Set<[UInt8]> = [],
         then result: Self
     ) -> Self {
-        guard !aliases.isEmpty || !prefixes.isEmpty else { return result }
         let original: [UInt8] = RequestPath.normalized(request.path)
+        guard !aliases.isEmpty || !prefixes.isEmpty || original != path else { return result }
         var others: [PathAlias] = aliases.compactMap { $0.undoingRewrite(of: original, to: path) }
         for prefix in prefixes where original != path && original != prefix + path {
             others += ([PathAlias(path)] + aliases).compactMap { $0.undoingRewrite(of: prefix + path, to: path) }
         }
-        return .checkAliases(others.filter { $0.path != original }, then: result)
+        let target: RewriteTarget? = original == path ? nil : RewriteTarget(path, rawPath: rawPath, aliases: aliases)
+        return .checkAliases(others.filter { $0.path != original }, target, then: result)
     }
 }
