@@ -221,7 +221,7 @@ struct RequestPipeline {
                 using: exchange.worker.random.next()
             )
             var chain: FilterChain? = snapshot.settings.filterChains[actions]
-            if chain?.onlyChecksAliases == true, !snapshot.settings.router.hasProtections { chain = nil }
+            if chain?.needsProtectedRoutes == true, !snapshot.settings.router.hasProtections { chain = nil }
             if let plan { return self.run(plan, for: actions, before: chain?.filters ?? [], then: .resolveRouteTarget) }
             return self.withCredentialsRemoved(by: chain, restoresHead: true) { pipeline in
                 pipeline.setRoute(actions, chain)

@@ -15,6 +15,8 @@ final class AliasFilter: HTTPFilter {
         if self.rules.isEmpty, route.rewrite.path == nil || !route.isProxied { return nil }
     }
 
+    var needsProtectedRoutes: Bool { true }
+
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
         guard context.hasProtectedRoutes, !context.hasInvalidRewrite else { return .next }
         let rewritten: [UInt8] =

@@ -14,7 +14,7 @@ final class FilterChain: Sendable {
     /// Whether the chain was built for one request and has a ``ProtectionMarker``.
     let hasMarkers: Bool
     /// Whether the chain does nothing unless a route of the listener is protected.
-    let onlyChecksAliases: Bool
+    let needsProtectedRoutes: Bool
 
     var accessFilters: ArraySlice<any HTTPFilter> { self.filters.prefix(self.accessFilterCount) }
 
@@ -23,7 +23,7 @@ final class FilterChain: Sendable {
         let filters = candidates.compactMap { $0 }
         guard !filters.isEmpty else { return nil }
         (self.filters, self.accessFilterCount, self.hasMarkers) = (filters, accessFilterCount, hasMarkers)
-        self.onlyChecksAliases = filters.allSatisfy { $0 is AliasFilter }
+        self.needsProtectedRoutes = filters.allSatisfy(\.needsProtectedRoutes)
         self.credentialExtractors = filters.filter { $0.phases.contains(.extractCredentials) }
         self.requestFilters = filters.filter { $0.phases.contains(.request) }
         self.responseHeaderFilters = filters.filter { $0.phases.contains(.responseHeaders) }

@@ -11,6 +11,9 @@ protocol HTTPFilter: AnyObject, Sendable {
     /// ``FilterPhases/request``.
     var phases: FilterPhases { get }
 
+    /// Whether the filter does nothing unless a route of the listener is protected; the default is false.
+    var needsProtectedRoutes: Bool { get }
+
     /// Returns the filter for one event loop; a copy avoids contention for its reference count.
     func perLoopCopy() -> any HTTPFilter
 
@@ -34,6 +37,7 @@ protocol HTTPFilter: AnyObject, Sendable {
 
 extension HTTPFilter {
     var phases: FilterPhases { .request }
+    var needsProtectedRoutes: Bool { false }
     func perLoopCopy() -> any HTTPFilter { self }
     func extractCredentials(from request: RequestView, _ context: FilterContext) -> RequestHeadEdit? { nil }
     func responseHeaders(for request: RequestView) -> HeaderEdits? { nil }
