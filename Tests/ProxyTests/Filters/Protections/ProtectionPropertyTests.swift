@@ -81,7 +81,8 @@ import Testing
             let names = ["admin", "Reports", "db", "a1", "Z"].prefix(1 + random.below(5))
             let sections = names.map { self.section($0, on: server, &random) }
             let node = try ProtectedNode(
-                random.element([[], ["match: {path_regex: '.*[.]css'}, \(server.target)"]])
+                ["match: {path_prefix: /v1}, rewrite: {path_prefix: /}, \(server.target)"]
+                    + random.element([[], ["match: {path_regex: '.*[.]css'}, \(server.target)"]])
                     + sections.flatMap(\.routes) + [server.target],
                 files: names.flatMap { ["/\($0)/index.html", "/\($0)/pub.txt"] }
             )
@@ -112,7 +113,7 @@ import Testing
                 #expect(try reaches(path, [ProtectedNode.password]), "\(path) \(section.routes)")
             }
             for _ in 0..<(section.isProtected ? 12 : 0) {
-                let spelling = self.spelling(of: path, &random)
+                let spelling = random.element(["", "", "/v1"]) + self.spelling(of: path, &random)
                 #expect(try !reaches(spelling), "\(spelling) \(section.routes)")
             }
         }
