@@ -60,7 +60,7 @@ package struct DeploymentGuide: Sendable {
             try await Self.open(ports: row.1, protocols: row.2)
         }
         try Data(section.text.utf8).write(to: directory.appending(path: "section.md"))
-        let stubs = Self.integration.appending(path: "compose/workstation").path
+        let stubs = Self.integration.appending(path: "checks/compose/workstation").path
         let path = stubs + ":" + ProcessInfo.processInfo.environment["PATH", default: "/usr/bin"]
         let script = Self.integration.appending(path: "support/follow.py").path
         try await Command.run(
