@@ -1,0 +1,32 @@
+// Tells ThreadSanitizer about contended uses of Swift's Mutex. Those go through the uninstrumented runtime, so the sanitizer would
+// report the protected data as a race. Preload this library; it needs Clang for Swift's calling convention.
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <sanitizer/tsan_interface.h>
+#include <stdint.h>
+
+#define LOCK "$s15Synchronization12_MutexHandleV9_lockSlowyys6UInt32VF"
+#define UNLOCK "$s15Synchronization12_MutexHandleV11_unlockSlowyyF"
+#define SWIFT __attribute__((swiftcall))
+#define SELF __attribute__((swift_context))
+
+SWIFT void lock(uint32_t thread, SELF void *mutex) __asm__(LOCK);
+SWIFT void unlock(SELF void *mutex) __asm__(UNLOCK);
+
+static __typeof__(lock) *real_lock;
+static __typeof__(unlock) *real_unlock;
+
+__attribute__((constructor)) static void find_functions(void) {
+    real_lock = dlsym(RTLD_NEXT, LOCK);
+    real_unlock = dlsym(RTLD_NEXT, UNLOCK);
+}
+
+SWIFT void lock(uint32_t thread, SELF void *mutex) {
+    real_lock(thread, mutex);
+    __tsan_acquire(mutex);
+}
+
+SWIFT void unlock(SELF void *mutex) {
+    __tsan_release(mutex);
+    real_unlock(mutex);
+}
