@@ -7,14 +7,11 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
 
 require_packages openssl python3
-HERE=$APUS_ROOT/Integration/checks/handover
-PRELOAD=
 if [[ ${1:-} == --tsan ]]; then
     export APUS_TSAN=1
     APUS_BUILD_DIRECTORY=${APUS_BUILD_DIRECTORY:-$APUS_ROOT/.build-tsan} prepare_debug_build
     swift build "${DEBUG_FLAGS[@]}" --product apus
-    APUS=$DEBUG_PRODUCTS/apus PRELOAD=$DEBUG_PRODUCTS/mutex.so
-    "$(dirname "$(readlink -f "$(command -v swift)")")/clang" -Wall -Werror -O2 -shared -fPIC -o "$PRELOAD" "$HERE/mutex.c"
+    APUS=$DEBUG_PRODUCTS/apus
 fi
 build_apus
-exec python3 -B "$HERE/handover.py" "$APUS" "$PRELOAD"
+exec python3 -B "$APUS_ROOT/Integration/checks/handover/handover.py" "$APUS"

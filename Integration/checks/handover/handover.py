@@ -71,7 +71,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as directory:
         node = Node(sys.argv[1], directory, "handover", seconds=60)
         configure(node)
-        with node.start(env={"TSAN_OPTIONS": f"log_path={directory}/races", "LD_PRELOAD": sys.argv[2]}, stdout=None, stderr=None):
+        suppressions = Path(__file__).resolve().with_name("suppressions")
+        with node.start(env={"TSAN_OPTIONS": f"log_path={directory}/races suppressions='{suppressions}'"}, stdout=None, stderr=None):
             results = [check_pool(node, pool) for pool in POOLS]
             status = node.end(signal.SIGTERM)
         races = "".join(path.read_text() for path in node.directory.glob("races*"))
