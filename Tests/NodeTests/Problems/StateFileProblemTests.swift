@@ -41,17 +41,25 @@ final class StateFileProblemTests {
         try await node.until(Self.metric, isAtLeast: 1)
     }
 
+    /// Returns the name of a file with the prefix; a node uses a blocklist before it has saved it.
+    private func untilFile(_ prefix: String, in directory: String) async throws -> String {
+        let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
+        while true {
+            if let name = FileOperations.entryNames(in: directory).first(where: { $0.hasPrefix(prefix) }) {
+                return name
+            }
+            if ContinuousClock.now > deadline { throw WireError.hang("waiting for the file \(prefix)*") }
+            try await Task.sleep(for: .milliseconds(10))
+        }
+    }
+
     @Test("every kind of shared state is a problem until it is saved")
     func sharedState() async throws {
         try await TestFleet.run { fleet in
             let first = try await fleet.start("first")
             try await first.node.untilReady()
             _ = try await fleet.probe.changeAll(round: 1, at: first)
-            let list = try #require(
-                FileOperations.entryNames(in: first.directory).first { $0.hasPrefix("blocklist-") }?.split(
-                    separator: "-"
-                )
-            )
+            let list = try await self.untilFile("blocklist-", in: first.directory).split(separator: "-")
             let names: [String] = SharedStateKind.allCases.compactMap { kind in
                 switch kind.declaration.storage {
                 case .none: nil
