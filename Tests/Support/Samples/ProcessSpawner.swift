@@ -3,8 +3,8 @@ import Synchronization
 
 /// Starts child processes that do not keep the sockets, pipes and file locks of other tests open.
 package enum ProcessSpawner {
-    /// An upper bound on the descriptors that tests have open.
-    private static let maxDescriptors: CInt = 4_096
+    private typealias CloseFrom = @convention(c) (UnsafeMutablePointer<posix_spawn_file_actions_t>, CInt) -> CInt
+
     private static let lock = Mutex(())
 
     /// Starts a child process that closes all descriptors from `first` on.
@@ -15,10 +15,10 @@ package enum ProcessSpawner {
         closingFrom first: CInt,
         _ start: (UnsafeMutablePointer<posix_spawn_file_actions_t>) -> CInt
     ) -> CInt {
-        for descriptor in first..<min(getdtablesize(), Self.maxDescriptors) {
-            posix_spawn_file_actions_addclose(actions, descriptor)
-        }
-        return Self.lock.withLock { _ in start(actions) }
+        // Glibc declares this function only with `_GNU_SOURCE`.
+        guard let symbol = dlsym(nil, "posix_spawn_file_actions_addclosefrom_np") else { return ENOSYS }
+        let code: CInt = unsafeBitCast(symbol, to: CloseFrom.self)(actions, first)
+        return code == 0 ? Self.lock.withLock { _ in start(actions) } : code
     }
 
     /// Waits until no child process has a copy of a descriptor that the caller has closed.
