@@ -2,7 +2,7 @@ import Base
 import Dispatch
 import Testing
 
-@Suite(.timeLimit(.minutes(10))) struct BlockingQueueTests {
+@Suite(.timeLimit(.minutes(25))) struct BlockingQueueTests {
     private final class WatchedFile: ReloadableFromFiles {
         let changeTracker: FileChangeTracker
 

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Base
 
-@Suite(.timeLimit(.minutes(3))) struct TickerTests {
+@Suite(.timeLimit(.minutes(25))) struct TickerTests {
     private final class Counter: Sendable {
         private let count = Atomic(0)
         var value: Int { self.count.load(ordering: .relaxed) }

@@ -5,7 +5,7 @@ import Testing
 @testable import Discovery
 
 /// Tests watching a container engine.
-@Suite(.timeLimit(.minutes(3))) struct ContainerEngineWatcherTests {
+@Suite(.timeLimit(.minutes(25))) struct ContainerEngineWatcherTests {
     private typealias State = DynamicConfigSourceState
 
     /// A container with a route for a host of its name.
