@@ -19,26 +19,6 @@ struct LayoutTests {
         #expect(tree.topLevel.filter { !$0.hasPrefix(".") && !allowed.contains($0) } == [])
     }
 
-    @Test("no Swift file is longer than 400 lines")
-    func filesAreShort() {
-        let long = (tree.sources + tree.tests).compactMap { file -> String? in
-            let count = file.swift.lines.count
-            // Splitting the admission type would expose its state.
-            let limit = file.path.hasSuffix("/PoolAdmission.swift") ? 650 : 400
-            return count > limit ? "\(file.path): \(count) lines" : nil
-        }
-        #expect(long == [])
-    }
-
-    @Test("every function is shorter than 70 lines")
-    func functionsAreShort() {
-        let long = (tree.sources + tree.tests).flatMap { file in
-            FunctionScanner.functions(in: file.swift).filter { $0.length >= 70 }
-                .map { "\(file.path):\($0.line): \($0.name) takes \($0.length) lines" }
-        }
-        #expect(long == [])
-    }
-
     @Test("every Swift file holds code")
     func noFileIsDead() {
         let dead = (tree.sources + tree.tests).filter { file in

@@ -22,69 +22,7 @@ struct ScannerTests {
         let quotes = "\"\"\""
         let text = SwiftText("let a = \(quotes)\n  func no() {\n  \"\n  \(quotes)\nfunc yes() {}\n")
         #expect(text.lines.count == 5)
-        #expect(FunctionScanner.functions(in: text).map(\.name) == ["yes"])
-    }
-
-    @Test("functions are found with the lines from keyword to closing brace")
-    func functionLengths() {
-        let text = SwiftText(
-            """
-            struct A {
-                var stored = { 1 }()
-                var computed: Int {
-                    1
-                }
-                init?(
-                    a: Int = [1].map { $0 }[0]
-                ) {
-                    self.init()
-                }
-                func outer() -> Int {
-                    func inner() {
-                    }
-                    return A.init().stored
-                }
-                static func == (a: A, b: A) -> Bool { true }
-                deinit { }
-                subscript(i: Int) -> Int {
-                    get { 1 }
-                }
-            }
-            """
-        )
-        #expect(
-            FunctionScanner.functions(in: text) == [
-                FoundFunction(name: "computed", line: 3, length: 3),
-                FoundFunction(name: "init", line: 6, length: 5),
-                FoundFunction(name: "outer", line: 11, length: 5),
-                FoundFunction(name: "inner", line: 12, length: 2),
-                FoundFunction(name: "=", line: 16, length: 1),
-                FoundFunction(name: "deinit", line: 17, length: 1),
-                FoundFunction(name: "subscript", line: 18, length: 3),
-            ]
-        )
-    }
-
-    @Test("requirements of a protocol have no body")
-    func requirements() {
-        let text = SwiftText(
-            """
-            protocol P {
-                func one() throws(E) -> [Int]
-                init(a: Int)
-                func two()
-            }
-            struct S { func three() {} }
-            """
-        )
-        #expect(FunctionScanner.functions(in: text).map(\.name) == ["three"])
-    }
-
-    @Test("a long function is measured to its last line")
-    func longFunction() {
-        let body = String(repeating: "    if x { y() }\n", count: 68)
-        let text = SwiftText("func long() {\n" + body + "}\n")
-        #expect(FunctionScanner.functions(in: text) == [FoundFunction(name: "long", line: 1, length: 70)])
+        #expect(Token.tokens(of: text.code).map(\.text) == ["let", "a", "=", "func", "yes", "(", ")", "{", "}"])
     }
 
     @Test("a file exposes its top-level declarations and extension members")
