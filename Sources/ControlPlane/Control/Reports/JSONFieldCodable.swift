@@ -8,11 +8,14 @@ package protocol JSONFieldCodable: Codable {
 
 extension JSONFieldCodable {
     package init(from decoder: any Decoder) throws {
-        guard let reader = decoder as? JSONReader else {
-            throw JSONReader.error("a JSONFieldCodable must be decoded with JSONDocumentCodec")
+        guard let key = JSONDocumentCodec.trafficStatsKey, let includesTrafficStats = decoder.userInfo[key] as? Bool
+        else {
+            throw DecodingError.dataCorrupted(
+                .init(codingPath: [], debugDescription: "a JSONFieldCodable must be decoded with JSONDocumentCodec")
+            )
         }
         self.init()
-        var json = try JSONFieldCoder(reader)
+        var json = try JSONFieldCoder(decoder, includesTrafficStats: includesTrafficStats)
         try encodeOrDecodeFields(&json)
     }
 
@@ -35,15 +38,23 @@ protocol TrafficStatsDocument {}
 
 /// Encodes or decodes the fields of one JSON object.
 package struct JSONFieldCoder {
+    private struct Key: CodingKey {
+        let stringValue: String
+        var intValue: Int? { nil }
+
+        init(stringValue: String) { self.stringValue = stringValue }
+        init?(intValue: Int) { nil }
+    }
+
     /// Whether pools and backends are coded with traffic rates instead of counters, and nil values are omitted.
     let includesTrafficStats: Bool
-    private var input: JSONObjectReader?
+    private var input: KeyedDecodingContainer<Key>?
     /// The writer and the object's nesting depth, when encoding.
     private var output: (writer: JSONWriter, depth: Int)?
 
-    fileprivate init(_ reader: JSONReader) throws {
-        includesTrafficStats = reader.includesTrafficStats
-        input = try JSONObjectReader(reader)
+    fileprivate init(_ decoder: any Decoder, includesTrafficStats: Bool) throws {
+        self.includesTrafficStats = includesTrafficStats
+        input = try decoder.container(keyedBy: Key.self)
     }
 
     fileprivate init(_ writer: JSONWriter) {
@@ -53,8 +64,7 @@ package struct JSONFieldCoder {
 
     /// Returns nil if the field is missing or null.
     private func read<Value: Decodable>(_ name: String) throws -> Value? {
-        guard let value = input?[name], !value.decodeNil() else { return nil }
-        return try Value(from: value)
+        try input?.decodeIfPresent(Value.self, forKey: Key(stringValue: name))
     }
 
     private func write(_ name: String, _ value: some Encodable) throws {
@@ -64,7 +74,7 @@ package struct JSONFieldCoder {
 
     /// Encodes or decodes a required JSON field.
     mutating func field<Value: Codable>(_ name: String, _ value: inout Value) throws {
-        if let input { value = try Value(from: input.requiredValue(name)) }
+        if let input { value = try input.decode(Value.self, forKey: Key(stringValue: name)) }
         try write(name, value)
     }
 
