@@ -68,17 +68,6 @@ extension Route {
         }
     }
 
-    /// The same as ``rewriteSamples``, but with the fixed text that the first capture starts with.
-    var targetSamples: [String] {
-        guard case .whole(let template)? = self.rewrite.path,
-            let capture = template.firstMatch(of: compiledOnce(#/\$\{[1-9]\}/#))
-        else { return self.rewriteSamples }
-        let text: String = Self.fixedStarts(of: self.pattern(of: Template(String(capture.output)).parts[0]))[0]
-        var route: Route = self
-        if !text.isEmpty { route.rewrite.path = .whole(template.replacing(capture.output, with: text)) }
-        return route.rewriteSamples
-    }
-
     /// Returns the paths that the route publishes on purpose, given the fixed start of those that it matches.
     ///
     /// They include its index and fallbacks, which serve many pages and so belong to no protected route.

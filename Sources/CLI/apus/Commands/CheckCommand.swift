@@ -14,7 +14,7 @@ struct CheckCommand: AsyncParsableCommand {
     @Flag(help: "Treat expired certificates and routes' unusable files as warnings, as a running node does.")
     var allowExpired = false
 
-    @Flag(help: "Also fail for settings that reject traffic which 0.6.0 served, and print each upgrade step.")
+    @Flag(help: "Also fail for settings that reject traffic which 0.7.0 served, and print each upgrade step.")
     var upgrade: Bool = false
 
     @Option(help: "Also check for port conflicts between instances 1 to N on one host.")
@@ -50,8 +50,8 @@ struct CheckCommand: AsyncParsableCommand {
             file.isDefaultPath ? await Node.containerAndIngressErrors(for: configuration) : []
         for diagnostic in diagnostics { Console.printError(diagnostic.description) }
         for step in configuration.upgradeSteps { Console.printError(step.description) }
-        if upgrade, !configuration.upgradeSteps.isEmpty || diagnostics.contains(where: \.isUpgradeStep) {
-            throw ExitStatus.failure("this release may reject traffic that 0.6.0 serves; see the steps above")
+        if !configuration.upgradeSteps.isEmpty {
+            throw ExitStatus.failure("this release may reject traffic that 0.7.0 serves; see the steps above")
         }
         Console.print("\(file.path): OK")
     }

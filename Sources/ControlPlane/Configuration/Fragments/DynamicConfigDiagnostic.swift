@@ -10,8 +10,6 @@ package struct DynamicConfigDiagnostic: Sendable, Hashable, CustomStringConverti
     package var isWarning = false
     /// Whether the warning is about a choice that may be deliberate, and so is left out of the node's problems.
     package var isAdvisory: Bool = false
-    /// Whether the previous release served the object, so that an upgrade must wait for the fix.
-    package var isUpgradeStep: Bool = false
     /// Whether the object is served without a limit, header removal or cookie flag that it specifies.
     package var losesProtection: Bool = false
 

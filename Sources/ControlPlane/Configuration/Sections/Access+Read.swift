@@ -68,19 +68,11 @@ struct AccessSettings: Sendable, Equatable {
             }
             tokens.inheritedPolicy = policy
             authentication = .token(tokens)
-            field.reportUpgradeStep(
-                "now admits only the users of the listener's 'allow'; add 'openid: off' to admit every valid token"
-            )
         case .oidc(var oidc) where openid?.entry("issuer") != nil && openid?.entry("allow") == nil:
             let isSameIssuer: Bool = policy.covers(issuer: oidc.client.issuer)
             let inherited: Route.OIDC.Policy = isSameIssuer ? oidc.policy : policy
             oidc.jwt?.inheritedPolicy = inherited
             authentication = .oidc(oidc)
-            if !isSameIssuer, oidc.jwt?.mayHaveIssuer(of: policy) == true {
-                field.reportUpgradeStep(
-                    "now applies the listener's 'allow' to that issuer's tokens; set 'allow' in this route's 'openid'"
-                )
-            }
         default: break
         }
     }

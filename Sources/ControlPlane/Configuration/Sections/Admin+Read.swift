@@ -30,11 +30,6 @@ struct AdminSection {
         access.commandPolicy = section.choice("commands") ?? .all
         access.opensBasicCommands = access.commandPolicy == .all && section.field("commands") != nil
         self.warnOfLikelyMistakes(section)
-        if section.field("commands") == nil, section.field("token_file") == nil {
-            addresses.first { !$0.endpoint.isLocalOnly }?.field.reportUpgradeStep(
-                "now rejects commands from other hosts; if they send any, set token_file or 'commands: all'"
-            )
-        }
     }
 
     private static func readAddresses(_ section: ConfigurationSection) -> [(

@@ -132,11 +132,6 @@ extension Route.JWTAuth {
         let acceptsAny: Bool? = section.boolean("any_audience")
         if acceptsAny == true {
             section.field("audience")?.reportError("'audience' and 'any_audience' are mutually exclusive; keep one")
-        } else if acceptsAny == nil, section.field("audience") == nil {
-            section.field.reportUpgradeStep(
-                "now rejects tokens that have an audience (aud); list the audiences of your tokens in 'audience', "
-                    + "unless they have none"
-            )
         }
         return acceptsAny ?? false
     }

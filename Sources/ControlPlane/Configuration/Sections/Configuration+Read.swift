@@ -112,7 +112,6 @@ extension Configuration {
             conditions.check(listener, field)
             bans.check(listener, field)
             ShadowedRouteChecker.check(listener, field)
-            RouteUpgradeChecker.check(listener, field, maps: maps)
         }
     }
 

@@ -40,10 +40,6 @@ extension Route.OIDC {
         }
         (allowRules, groupsClaim) = (policy.allowRules, policy.groupsClaim)
         assumesEmailVerified = policy.assumesEmailVerified
-        field.reportUpgradeStep(
-            "now admits only the users of the listener's 'allow'; set 'allow' here, or move it from the listener to "
-                + "the routes that need it"
-        )
     }
 
     private static func readClient(_ section: ConfigurationSection) -> Client? {

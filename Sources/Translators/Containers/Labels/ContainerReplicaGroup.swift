@@ -29,7 +29,7 @@ struct ContainerReplicaGroup {
                 ? words.prefix(4).joined(separator: ".") : nil
         }
         return Set(routers).sorted().prefix(ContainerTranslator.maxLabelsPerContainer).map { router in
-            var warning = DynamicConfigDiagnostic(
+            DynamicConfigDiagnostic(
                 origin: newestContainer.displayName,
                 keyPath: router,
                 message:
@@ -37,8 +37,6 @@ struct ContainerReplicaGroup {
                     + "or add traefik.enable=false to keep the container hidden",
                 isWarning: true
             )
-            warning.isUpgradeStep = true
-            return warning
         }
     }
 

@@ -97,8 +97,8 @@ final class IngressAnnotations {
     }
 
     /// Reports a host that another namespace owns.
-    func reportForeignHost(_ message: String, isUpgradeStep: Bool) {
-        recordDiagnostic("spec.rules", message, isWarning: false) { $0.isUpgradeStep = isUpgradeStep }
+    func reportForeignHost(_ message: String) {
+        recordDiagnostic("spec.rules", message, isWarning: false)
     }
 
     /// Reports an access rule that cannot be applied, and disables the routes.

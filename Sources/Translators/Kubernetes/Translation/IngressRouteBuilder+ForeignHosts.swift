@@ -23,8 +23,7 @@ extension IngressRouteBuilder {
                 : " for \(HostOwnerTable.holdSeconds / 60) minutes after its last Ingress; recreate this Ingress to take over"
             annotations.reportForeignHost(
                 "\(what) to the namespace \(owner.namespace)\(reason), "
-                    + "or set kubernetes.exclusive_hosts: false to let namespaces share hosts",
-                isUpgradeStep: admitsSolvers
+                    + "or set kubernetes.exclusive_hosts: false to let namespaces share hosts"
             )
         }
     }
