@@ -95,10 +95,10 @@ struct ClusterProblemTests {
     @Test("an outdated member is named, although the member list omits it")
     func outdatedMember() {
         var overview = overview()
-        let problem = ClusterStatus.PeerProblem(name: "lb-2", code: "old_protocol", message: "speaks protocol 13")
+        let problem = ClusterStatus.PeerProblem(name: "lb-2", code: "old_protocol", message: "runs 0.6.0")
         overview.cluster = ClusterStatus()
         overview.cluster?.partlyUnreachableMembers = [problem]
-        #expect(lines(overview) == ["warning: lb-2 speaks protocol 13"])
+        #expect(lines(overview) == ["warning: lb-2 runs 0.6.0"])
     }
 
     @Test("a node's rejections are listed, unless their pool is down everywhere")

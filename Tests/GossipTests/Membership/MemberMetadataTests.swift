@@ -34,32 +34,6 @@ import Testing
         #expect(payload.dropFirst(3).starts(with: plain.dropFirst(3)) && payload.count - plain.count <= 9)
     }
 
-    @Test func a_member_restores_a_digest_that_was_dropped_in_forwarding() {
-        var harness = GossipHarness.running(2)
-        var record = GossipHarness.record(1, .alive, 1)
-        harness.deliver(2) { $0.writeMember(record) }
-        record.metadata.configurationDigest = 7
-        harness.deliver(1) { $0.writeMember(record) }
-        #expect(harness.recorded.views.last?.members.first?.metadata.configurationDigest == 7)
-        // Neither a forwarded copy nor an older record removes it.
-        harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .alive, 1)) }
-        harness.deliver(1) { $0.writeMember(GossipHarness.record(1)) }
-        #expect(harness.recorded.views.last?.members.first?.metadata.configurationDigest == 7)
-    }
-
-    @Test func the_digest_is_repeated_in_the_padding_of_state_comparisons() {
-        var harness = GossipHarness.running(1)
-        var metadata = MemberMetadata(host: "h")
-        metadata.configurationDigest = 7
-        harness.step(.metadata(metadata))
-        harness.machine.updateQueue = GossipUpdateQueue()
-        harness.machine.pendingEffects = []
-        harness.machine.compareDigests()
-        let effects = harness.machine.pendingEffects
-        #expect(effects.sent(to: 1).contains(.member(harness.machine.localRecord)))
-        #expect(effects.sizes.allSatisfy { $0 <= GossipSettings().maxUDPPayloadBytes })
-    }
-
     @Test func a_link_local_source_keeps_its_interface() throws {
         var bytes = [UInt8](repeating: 0, count: 16)
         (bytes[0], bytes[1], bytes[15]) = (0xFE, 0x80, 1)

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Gossip
 
-/// Members that announce a version below the oldest supported one, or none yet.
+/// Members of a release below the oldest supported one, and members that have not announced a protocol version yet.
 @Suite struct OutdatedMemberTests {
-    private let old = OutdatedMember(name: "m1", protocolNumber: GossipProtocolVersion.oldest - 1)
+    private let old = OutdatedMember(name: "m1", release: "0.6.0")
     private let drain = BackendOverride(
         subject: .init(pool: "web", backend: "b", property: .weight),
         value: 0,
@@ -12,28 +12,45 @@ import Testing
         originNodeName: "m1"
     )
 
-    /// Writes the state of `m1`, with the given version byte or none.
-    private func writeState(_ kind: MessageKind, version: UInt8?, to writer: inout PayloadWriter) {
+    /// Returns the record of `m1` with the given release.
+    private func record(release: String, epoch: UInt64 = 0) -> MemberRecord {
+        var member = GossipHarness.record(1, epoch: epoch)
+        member.metadata.version = release
+        return member
+    }
+
+    /// Writes the state of `m1` with protocol 14, which releases 0.6.0 and 0.7.0 share.
+    private func writeState(_ kind: MessageKind, release: String, to writer: inout PayloadWriter) {
         let mark = writer.beginMessage(kind)
         writer.writeByte(StateTransferContentFlags.all.rawValue)
-        if let version { writer.writeByte(version) }
+        writer.writeByte(14)
         writer.endMessage(startingAt: mark)
-        writer.writeMember(GossipHarness.record(1))
+        writer.writeMember(record(release: release))
         writer.override(drain)
     }
 
-    @Test(arguments: [nil, 13, 14] as [UInt8?], [false, true])
-    func only_a_supported_transfer_is_merged_and_joins(version: UInt8?, isSeed: Bool) throws {
+    @Test(arguments: ["0.1.0", "0.6.0", "0.6.12", "0.6.0-rc.1"]) func release_is_outdated(release: String) {
+        #expect(MemberMetadata(host: "h", version: release).isOutdated)
+    }
+
+    @Test(arguments: ["0.7.0", "0.7.0-rc.1", "0.8.0", "0.10.0", "1.0.0", "0", "main", ""])
+    func release_is_not_outdated(release: String) {
+        #expect(!MemberMetadata(host: "h", version: release).isOutdated)
+    }
+
+    @Test(arguments: ["0.5.0", "0.6.0", "0.7.0", "0.8.0"], [false, true])
+    func only_a_supported_transfer_is_merged_and_joins(release: String, isSeed: Bool) throws {
         var harness = GossipHarness()
         let join = try #require(harness.step(.start(seeds: [GossipHarness.address(1)])).exchanges.first)
         if isSeed {
-            let response = [UInt8].payload { writeState(.stateResponse, version: version, to: &$0) }
+            let response = [UInt8].payload { writeState(.stateResponse, release: release, to: &$0) }
             harness.step(.exchangeEnded(id: join.id, response: response, sender: GossipHarness.identity(1)))
         } else {
-            _ = harness.sendRequest(1) { writeState(.stateRequest, version: version, to: &$0) }
+            _ = harness.sendRequest(1) { writeState(.stateRequest, release: release, to: &$0) }
         }
-        let (view, isSupported) = (try #require(harness.recorded.views.last), version == 14)
-        let member = OutdatedMember(name: "m1", protocolNumber: version ?? 1)
+        let view = try #require(harness.recorded.views.last)
+        let isSupported = ["0.7.0", "0.8.0"].contains(release)
+        let member = OutdatedMember(name: "m1", release: release)
         #expect(view.overrides == (isSupported ? [drain] : []))
         #expect(view.members.map(\.identity.name) == (isSupported ? ["m1", "own"] : ["own"]))
         #expect(view.outdatedMembers == (isSupported ? [] : [member]))
@@ -42,26 +59,36 @@ import Testing
     }
 
     @Test func outdated_member_is_named_once_and_only_its_pings_count() {
-        var harness = GossipHarness.running(1)
+        var harness = GossipHarness.running(0)
         for sequence in 1...3 as ClosedRange<UInt64> {
             harness.deliver(1) { writer in
-                writer.writeLoadReport(LoadReportMessage(protocolNumber: old.protocolNumber, sequence: sequence))
+                writer.writeMember(record(release: old.release))
+                writer.writeLoadReport(LoadReportMessage(protocolNumber: 14, sequence: sequence))
                 writer.override(drain)
                 writer.writePing(Ping(sequence: sequence, target: GossipHarness.ownTarget))
             }
         }
         #expect(harness.recorded.notes == [.outdated(old)])
-        #expect(old.description == "member m1 speaks protocol 13; upgrade it to 0.6.0 first")
-        #expect(harness.recorded.gone == [GossipHarness.identity(1)])
+        #expect(old.description == "member m1 runs 0.6.0; upgrade it to 0.7.0 first")
         #expect(harness.recorded.loads.isEmpty && harness.recorded.kept.isEmpty)
         #expect(harness.recorded.sent(to: 1).compactMap(\.ack) == [1, 2, 3])
         #expect(harness.step(.requestCertificates(of: "m1", request: [])).contains(.certificates(nil, of: "m1")))
     }
 
+    @Test func forwarded_record_shows_an_outdated_member() {
+        var harness = GossipHarness.running(0)
+        harness.deliver(2) { writer in
+            writer.writeMember(GossipHarness.record(2))
+            writer.writeMember(record(release: old.release))
+        }
+        #expect(harness.recorded.views.last?.outdatedMembers == [old])
+    }
+
     @Test func member_is_no_longer_outdated_once_it_is_upgraded_or_dead() {
-        var upgraded = GossipHarness.running(announcing: old.protocolNumber)
+        var upgraded = GossipHarness.running(0)
+        upgraded.deliver(1) { $0.writeMember(record(release: old.release)) }
         var stopped = upgraded
-        let view = upgraded.deliver(1, epoch: 9) { $0.writeMember(GossipHarness.record(1, epoch: 9)) }.views.last
+        let view = upgraded.deliver(1, epoch: 9) { $0.writeMember(record(release: "0.7.0", epoch: 9)) }.views.last
         #expect(view?.outdatedMembers == [] && view?.liveMembers.count == 2)
         #expect(stopped.advance(.seconds(60)).views.last?.outdatedMembers == [])
     }

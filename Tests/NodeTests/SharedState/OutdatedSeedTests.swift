@@ -6,21 +6,21 @@ import Testing
 
 @Suite("Starting beside an outdated member", .sockets)
 struct OutdatedSeedTests {
-    /// Responds to a gossip request, which may be a join or a probe, as a member of protocol 13.
+    /// Responds to a gossip request, which may be a join or a probe, as a member of release 0.6.0.
     private static func respond(on connection: BackendConnection, as identity: MemberIdentity, at address: PeerAddress)
         throws
     {
         let length = try connection.stream.read(4).reduce(0) { $0 << 8 | Int($1) }
         let header = try SealedMessageHeader.parse(connection.stream.read(length)).header
         var writer = PayloadWriter(maxBytes: 1_000)
-        _ = writer.append(message: [MessageKind.stateResponse.rawValue, 2, 0, 13])
+        _ = writer.append(message: [MessageKind.stateResponse.rawValue, 2, 0, 14])
         writer.writeMember(
             MemberRecord(
                 identity: identity,
                 incarnation: 0,
                 state: .alive,
                 address: address,
-                metadata: .init(host: "h")
+                metadata: .init(host: "h", version: "0.6.0")
             )
         )
         var encryptor = GossipPacketEncryptor(
@@ -36,7 +36,7 @@ struct OutdatedSeedTests {
 
     @Test("a node names the member and the upgrade step, and is unready until that member stops")
     func waitsForUpgrade() async throws {
-        let problem = "member old speaks protocol 13; upgrade it to 0.6.0 first"
+        let problem = "member old runs 0.6.0; upgrade it to 0.7.0 first"
         let address = Monitor<PeerAddress?>(nil)
         let directory = try PrivateDirectory()
         defer { directory.remove() }

@@ -152,7 +152,7 @@ import Testing
         node.input.seeds.isOver = true
         try node.add("running", version: nil, isReady: true)
         #expect(node.ask(["running": self.synced]) == nil)
-        node.input.members[0].protocolNumber = GossipProtocolVersion.oldest
+        node.input.members[0].protocolNumber = GossipProtocolVersion.current
         #expect(node.ask(["running": self.synced]) == .synced(Joiner.id("running")))
     }
 

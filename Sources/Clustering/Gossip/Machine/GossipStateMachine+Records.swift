@@ -17,11 +17,10 @@ extension GossipStateMachine {
         guard head.identity.epoch == entry.identity.epoch else { return head.identity.epoch > entry.identity.epoch }
         if head.incarnation != entry.incarnation { return head.incarnation > entry.incarnation }
         // With an unchanged incarnation number, the record matters only if it reports a worse state, may confirm a
-        // suspicion, is a peer's claim that a dead member is alive, or may restore the sender's configuration digest.
+        // suspicion, or is a peer's claim that a dead member is alive.
         return head.state.rawValue > entry.state.rawValue
             || head.state == .suspect && entry.state == .suspect
             || head.state.isLive && entry.state == .dead && head.identity != sender
-            || head.state == .alive && entry.isLive && head.identity == sender
     }
 
     /// Merges a member record.
@@ -54,11 +53,6 @@ extension GossipStateMachine {
                 enqueueUpdate(aboutMemberAt: slot)
             } else if !isFirstHand {
                 scheduleDeadMemberRecheck(peerRecord: record, localEntry: entry)
-            } else if entry.isLive, record.incarnation == entry.incarnation,
-                record.metadata.configurationDigest != entry.metadata.configurationDigest
-            {
-                memberTable.entries[slot].metadata.configurationDigest = record.metadata.configurationDigest
-                isClusterViewStale = true
             }
         case .suspect: handleSuspect(record, memberSlot: slot)
         case .dead: handleDead(record, memberSlot: slot, isStateTransfer: isStateTransfer)
@@ -89,7 +83,7 @@ extension GossipStateMachine {
         }
         let slot = memberTable.add(first, now: time)
         isClusterViewStale = true
-        if record.state.isLive { log(.memberUp(record.identity)) }
+        if record.state.isLive { logArrival(ofMemberAt: slot) }
         if record.state == .suspect {
             markSuspect(memberSlot: slot, incarnation: record.incarnation, accuserHash: record.accuserHash)
         } else {
@@ -199,7 +193,7 @@ extension GossipStateMachine {
             memberTable.entries[slot].lastLoadReportAt = nil
         }
         switch record.state {
-        case .alive, .suspect: if isReplaced || !old.isLive { log(.memberUp(record.identity)) }
+        case .alive, .suspect: if isReplaced || !old.isLive { logArrival(ofMemberAt: slot) }
         case .dead: if old.isLive { log(.memberDead(record.identity)) }
         case .left: if old.isLive { log(.memberLeft(record.identity)) }
         }

@@ -137,7 +137,7 @@ extension GossipStateMachine {
         var outdatedMembers: [OutdatedMember] = []
         for slot in memberTable.slotsSortedByMemberName where !isHiddenFromClusterView(memberSlot: slot) {
             let entry = memberTable.entries[slot]
-            if let outdated = OutdatedMember(entry) {
+            if slot > 0, let outdated = OutdatedMember(entry) {
                 if entry.isLive { outdatedMembers.append(outdated) }
                 continue
             }

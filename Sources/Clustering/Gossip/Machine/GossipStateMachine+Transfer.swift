@@ -73,8 +73,6 @@ extension GossipStateMachine {
         writer.writeDigest(digest, isResponse: false)
         writeCertificateDigest(&writer)
         piggybackUpdates(&writer)
-        // Restore the configuration digest at a member that got the record through release 0.6.0. This replaces padding.
-        if nameConflict == nil, localRecord.metadata.configurationDigest != nil { writer.writeMember(localRecord) }
         // Pad the request, since a response to an unknown address may not exceed the request's size. If another node
         // has taken this node's name, the response needs room for that node's member record.
         writer.pad(to: settings.maxUDPPayloadBytes)
@@ -235,8 +233,7 @@ extension GossipStateMachine {
             case .stateRequest, .stateResponse:
                 let sections = reader.readByte().map(StateTransferContentFlags.init(rawValue:))
                 if kind == .stateRequest { content.requestedSections = sections } else { content.isResponse = true }
-                let number: UInt8 = max(reader.readByte() ?? 0, GossipProtocolVersion.first)
-                (content.protocolNumber, content.isOutdated) = (number, number < GossipProtocolVersion.oldest)
+                content.protocolNumber = max(reader.readByte() ?? 0, GossipProtocolVersion.first)
             case .streamPing: content.streamPing = reader.readTarget()
             case .pathRequest: content.connectivityRequest = reader.readConnectivityRequest()
             case .pathResponse: content.connectivityResponse = reader.readConnectivityResponse()
@@ -250,10 +247,12 @@ extension GossipStateMachine {
             case .certificateRequest: content.certificateRequest = reader.currentMessageBody
             case .certificateResponse: content.certificates = reader.currentMessageBody
             case .member:
-                guard let head = reader.readMemberHead(), mayHaveNewInformation(head, from: sender),
-                    let record = reader.readMember(after: head)
-                else { continue }
-                receive(record, from: sender, isStateTransfer: true)
+                guard let head = reader.readMemberHead() else { continue }
+                let isNews: Bool = mayHaveNewInformation(head, from: sender)
+                guard isNews || head.identity == sender, let record = reader.readMember(after: head) else { continue }
+                // The sender's record precedes its overrides, and counts even if the member table does not take it.
+                if head.identity == sender { content.isOutdated = record.metadata.isOutdated }
+                if isNews { receive(record, from: sender, isStateTransfer: true) }
             case .override: receive(reader.readBackendOverride(.override, wallMilliseconds: wallMilliseconds))
             case .addition: receive(reader.readBackendOverride(.addition, wallMilliseconds: wallMilliseconds))
             case .healthReports:

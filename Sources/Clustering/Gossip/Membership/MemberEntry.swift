@@ -11,6 +11,8 @@ struct MemberEntry: Sendable {
     var advertisedAddress: PeerAddress
     var alternateAddresses: [PeerAddress] = []
     var metadata: MemberMetadata
+    /// Whether the member is an ``OutdatedMember``, which only a restart can change.
+    let isOutdated: Bool
     /// The member's ``GossipProtocolVersion`` number, or nil until it announces one.
     var protocolNumber: UInt8?
     var isTCPOnly = false
@@ -60,6 +62,7 @@ struct MemberEntry: Sendable {
         address = record.address
         advertisedAddress = record.address
         metadata = record.metadata
+        isOutdated = record.metadata.isOutdated
         accuserHash = record.accuserHash
         stateChangedAt = record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
         updateAddresses(from: record, versions: versions)
@@ -67,10 +70,7 @@ struct MemberEntry: Sendable {
 
     var isLive: Bool { state.isLive && !isPurged }
 
-    /// Whether the member is an ``OutdatedMember``.
-    var isOutdated: Bool { protocolNumber.map { $0 < GossipProtocolVersion.oldest } ?? false }
-
-    /// Whether the member has announced a version that this node works with.
+    /// Whether the member has announced its protocol version, and is not outdated.
     var acceptsQueries: Bool { protocolNumber != nil && !isOutdated }
 
     /// Returns the member's current record for gossiping to peers.

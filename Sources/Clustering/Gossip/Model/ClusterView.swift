@@ -45,7 +45,7 @@ package struct ClusterView: Sendable, Equatable {
         /// Whether the member is alive or suspect.
         package var isLive: Bool { state == .alive || state == .suspect }
 
-        /// Whether the member has announced its version, before which it may be outdated and is sent no queries.
+        /// Whether the member has announced its protocol version, before which it is sent no queries.
         package var acceptsQueries: Bool { protocolNumber != nil }
 
         /// Classifies the member at this monotonic time.

@@ -6,10 +6,6 @@
 package enum GossipProtocolVersion {
     /// The lowest version that can be encoded.
     package static let first: UInt8 = 1
-    /// The lowest version of a member that this node works with; see ``OutdatedMember``.
-    package static let oldest: UInt8 = 14
-    /// The release that introduced ``oldest``.
-    static let oldestRelease: String = "0.6.0"
     /// The version that this node announces.
     package static let current: UInt8 = 14
 }

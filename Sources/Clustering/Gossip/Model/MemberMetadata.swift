@@ -12,7 +12,7 @@ package struct MemberMetadata: Sendable, Hashable {
     package var isReady: Bool
     /// Whether the node is draining, in which case it runs no health checks and gets no share of new work.
     package var isDraining: Bool
-    /// The hash of the member's configuration; nil for release 0.6.0, which also drops it from the records it forwards.
+    /// The hash of the member's configuration, or nil until it announces one.
     package var configurationDigest: UInt64?
 
     package init(
