@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Statistics
 import TestTraits
 import Testing
@@ -60,10 +61,10 @@ struct TextTests {
         #expect(lines[2].hasSuffix(#"       0  gRPC: status 14 (\u{1b}[2Jno), for 1m 15s"#))
     }
 
-    @Test("a note has the reason for no traffic and its details, also from the previous release's report")
+    @Test("a note has the reason for no traffic and its details")
     func notes() {
         var backend = BackendReport()
-        (backend.state, backend.isStandby, backend.downReason) = (.down, true, "status 503")
+        (backend.state, backend.idleReason, backend.downReason) = (.down, "standby", "status 503")
         #expect(ReportFormatter.note(on: backend) == "no new traffic: standby; status 503, for 0s")
         backend = BackendReport()
         (backend.idleReason, backend.drainReason) = ("drained", "health check: 404")

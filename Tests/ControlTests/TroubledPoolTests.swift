@@ -32,8 +32,6 @@ struct TroubledPoolTests {
         ]
         overview.report.problems = [NodeProblem(.error, .overloaded, "rejected 9% of its requests", pool: "full")]
         overview.problems = overview.findProblems()
-        // The previous release sends no list of troubled pools.
-        #expect(try order(of: overview) == ["dead", "warned", "well", "drained", "full"])
         overview.troubledPools = overview.findTroubledPools()
         #expect(try order(of: overview) == ["full", "dead", "warned", "well", "drained"])
     }

@@ -126,11 +126,10 @@ def overlaps(cluster, round, pool):
 
 
 def the_default_rule_keeps_one_writer(cluster, round):
-    """A drain lets a minority do without the server that it has lost, and 0.6.0 turns the rule off."""
+    """A drain lets a minority do without the server that it has lost."""
     impact = round.impact
     is_drain_of_lost_server = round.has_drain and impact.invites_failover and not impact.replaces_writers
-    has_old_member = any(node.is_old for node in cluster.nodes + cluster.departed)
-    is_protected = impact.stops_minority and not is_drain_of_lost_server and not has_old_member
+    is_protected = impact.stops_minority and not is_drain_of_lost_server
     may_diverge = impact.is_partition and round.has_switch or impact.invites_failover
     return (is_protected or not may_diverge) and overlaps(cluster, round, "db")
 

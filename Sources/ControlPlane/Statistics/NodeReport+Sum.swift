@@ -81,7 +81,6 @@ extension PoolReport {
             }
             own.lastSuccessUnixSeconds = [own.lastSuccessUnixSeconds, new.lastSuccessUnixSeconds].compactMap(\.self)
                 .max()
-            // A member of the previous release gives no reason either, and may indeed be sending traffic.
             if new.idleReason == nil { own.idleReason = nil }
             own.failing = own.failing ?? new.failing.map { "\($0) (at \(member))" }
             if own.recentFailures?.lastError == nil { own.recentFailures?.lastError = new.recentFailures?.lastError }

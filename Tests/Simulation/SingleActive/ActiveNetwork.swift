@@ -20,8 +20,6 @@ struct ActiveNetwork {
         var quorum: Int?
         /// Whether the pool has the default rule, rather than a quorum or `quorum: off`.
         var usesWitnesses = false
-        /// Whether the node sends the reports of 0.6.0.
-        var isOutdated = false
         var hasLeft = false
         var storedHosts: ActiveHosts?
         var storedLeave = false
@@ -229,7 +227,7 @@ struct ActiveNetwork {
             node.stored, node.checks, node.quorum, node.signature
         )
         (input.storedHosts, input.hasLeft) = (node.storedHosts, node.storedLeave)
-        if node.usesWitnesses, !node.isOutdated {
+        if node.usesWitnesses {
             let servers = votes.map(\.target).filter { states[$0.server ?? ""] != .draining }
             input.witnesses = .init(
                 checks: Dictionary(servers.map { ($0.name, node.checkers[$0.server ?? ""]?.latest) }) { $1 },
@@ -247,10 +245,6 @@ struct ActiveNetwork {
 
     private mutating func deliver(_ message: Message) {
         func transmit(_ report: ActiveReport) -> ActiveReport {
-            var report = report
-            if nodes.contains(where: { $0.id == report.sender && $0.isOutdated }) {
-                for index in report.entries.indices { report.entries[index].hosts = ActiveHosts() }
-            }
             // Coding every report would take most of the time.
             guard tick.isMultiple(of: 8) else { return report }
             return BinaryPacker.decode(ActiveReport.self, in: BinaryPacker.encode(report)) ?? ActiveReport()

@@ -200,23 +200,10 @@ struct WitnessScenarioTests {
         #expect(network.writers[0] == "a")
     }
 
-    @Test(arguments: ["off", "outdated member"]) func nobody_stops_with(reason: String) {
-        var network = cluster([0, 1, 2], reason == "off" ? .off : .unset)
-        network.nodes[2].isOutdated = reason != "off"
+    @Test func nobody_stops_with_the_rule_off() {
+        var network = cluster([0, 1, 2], .off)
         network.advance(30)
         isolate([0], in: &network)
         #expect(pausedTicks(of: 0, in: &network, during: 120) == 0)
-    }
-
-    @Test func the_rule_applies_once_the_last_member_is_upgraded() {
-        var network = cluster()
-        network.nodes[2].isOutdated = true
-        network.advance(30)
-        network.nodes[2].isOutdated = false
-        network.restart(2)
-        network.advance(40)
-        isolate([1], in: &network)
-        network.advance(120)
-        #expect(network.overlaps == 0 && network.writers == ["b", "", "b"])
     }
 }

@@ -2,10 +2,8 @@ package import Base
 
 /// The hosts that have a pool, including those that may be behind a partition.
 package struct ActiveHosts: BinaryPackable, Equatable, Sendable {
-    /// The sorted names, which are empty in a report of 0.6.0.
+    /// The sorted names.
     var names: [String] = []
-    /// The hosts on which a member does not know ``WitnessRule``.
-    var outdated: [String] = []
     /// The most of these hosts that have responded at once; any more are replacements.
     var size: Int = 0
 
@@ -13,7 +11,9 @@ package struct ActiveHosts: BinaryPackable, Equatable, Sendable {
 
     package mutating func pack(_ packer: inout BinaryPacker) {
         packer.packStrings(&names)
-        packer.packStrings(&outdated)
+        // Reports and state files are read by position, so this unused list keeps its place.
+        var unused: [String] = []
+        packer.packStrings(&unused)
         packer.packInteger(&size)
     }
 }
@@ -28,7 +28,6 @@ struct ActiveRoster: Sendable {
 
     private let createdAt: Duration
     private var names: Set<String> = []
-    private var outdated: Set<String> = []
     /// The hosts that gossip has listed, so that they have left or were forgotten once it no longer does.
     private var listed: Set<String> = []
     private var size: Int = 0
@@ -41,7 +40,8 @@ struct ActiveRoster: Sendable {
 
     var hosts: ActiveHosts {
         var hosts: ActiveHosts = ActiveHosts()
-        (hosts.names, hosts.outdated, hosts.size) = (names.sorted(), outdated.sorted(), size)
+        hosts.names = names.sorted()
+        hosts.size = size
         return hosts
     }
 
@@ -57,19 +57,17 @@ struct ActiveRoster: Sendable {
         }
         let known: Set<String> = Set(view.hosts.values)
         let present: Set<String> = Set(view.others.map(\.host)).intersection(known).union([view.host])
-        let oldest: ActiveView.Other? = view.others.first { $0.member < view.local && !$0.entry.hosts.names.isEmpty }
+        let oldest: ActiveView.Other? = view.others.first { $0.member < view.local }
         // Of two returning members, either may have left later, and so know of hosts that were added meanwhile.
         if let entry = oldest?.entry {
             names = Set(entry.hosts.names).union(isReturning && entry.isReturning ? names : [])
-            (outdated, size) = (Set(entry.hosts.outdated), entry.hosts.size)
+            size = entry.hosts.size
         }
         if isReturning { names.formUnion(view.others.flatMap(\.entry.hosts.names)) }
         names.formUnion(present)
         size = max(size, Set(view.others.filter(\.isResponding).map(\.host) + [view.host]).count)
         if oldest == nil { removeHosts(known: known, present: present, in: view) }
         listed = listed.union(known).intersection(names)
-        outdated = outdated.subtracting(present).union(view.others.filter(\.entry.hosts.names.isEmpty).map(\.host))
-            .intersection(names)
     }
 
     private func returningHosts(in view: ActiveView) -> Set<String> {
@@ -81,7 +79,7 @@ struct ActiveRoster: Sendable {
     private mutating func restore(_ stored: ActiveHosts, host: String) {
         // A host with a new name has taken over the disk of a listed one.
         names = Set(stored.names.dropFirst(stored.names.contains(host) ? 0 : 1))
-        (outdated, size) = (Set(stored.outdated), stored.size)
+        size = stored.size
     }
 
     /// Removes the hosts that have left, lack the pool or were replaced.

@@ -38,8 +38,7 @@ struct WitnessRule: Sendable {
         majorityUntil = max(majorityUntil, Self.expiry(of: hosts.count / 2 + 1, among: votes))
         halfUntil = max(halfUntil, Self.expiry(of: (hosts.count + 1) / 2, among: votes))
         (end, dueChecks, failure) = (nil, [], nil)
-        guard let witnesses = input.witnesses, hosts.contains(where: { $0 != view.host }), roster.hosts.outdated.isEmpty
-        else {
+        guard let witnesses = input.witnesses, hosts.contains(where: { $0 != view.host }) else {
             (unmetSince, silentSince) = (nil, [:])
             return
         }

@@ -16,8 +16,7 @@ extension ClusterOverview {
 
     /// Moves the troubled pools to the front, and keeps the order of the others.
     package func troubledFirst(_ pools: [PoolReport]) -> [PoolReport] {
-        // The previous release reports only the problems.
-        let names: [String] = troubledPools ?? findTroubledPools()
+        let names: [String] = troubledPools ?? []
         let ranks: [String: Int] = Dictionary(zip(names, names.indices)) { first, _ in first }
         return pools.sorted { ranks[$0.name, default: .max] < ranks[$1.name, default: .max] }
     }

@@ -47,7 +47,7 @@ package struct ConfigurationDiff: Sendable, Equatable, Codable {
 
     /// The configurations, the most common first.
     package var configurations: [Group] = []
-    /// The members that announce no configuration, because they run an earlier release.
+    /// The members that are outdated, or have not announced a configuration yet.
     package var unknownMembers: [String] = []
     /// The members that have recently become unreachable, and may still serve with another configuration.
     package var lostMembers: [String] = []

@@ -42,10 +42,8 @@ extension ReportFormatter {
 
     /// Says why a backend gets no traffic or less than its weight; nil if there is nothing to say.
     package static func note(on backend: BackendReport) -> String? {
-        // The previous release marks only standbys.
-        let idle: String? = backend.idleReason ?? (backend.isStandby ? "standby" : nil)
         var parts: [String?] = [
-            idle.map { "no new traffic: " + $0.replacing("_", with: " ") },
+            backend.idleReason.map { "no new traffic: " + $0.replacing("_", with: " ") },
             backend.downStatus.map { "\($0.reason), for \(formatDuration(seconds: $0.elapsedSeconds))" },
             backend.drainReason.map { "drains itself (\($0))" },
         ]
