@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the package of the previous release on a systemd host, then upgrades it to this revision under load. The configuration,
 # overrides, bans, rollouts and connections must survive. The packaged binary must also read the certificates, OIDC sessions and other
-# state that earlier releases recorded. Prints one line per check. Needs root.
+# state that earlier releases recorded. Over a release below 0.7.0, the package must restart nothing. Prints one line per check. Needs root.
 #
 #   Integration/checks/package-upgrade/check.sh REVISION [DEB]
 #
@@ -31,15 +31,17 @@ source "$SUPPORT/checks.sh"
 source "$SUPPORT/hosts.sh"
 # shellcheck source-path=SCRIPTDIR source=../../support/revisions.sh
 source "$SUPPORT/revisions.sh"
+# shellcheck source-path=SCRIPTDIR source=../../support/repack.sh
+source "$SUPPORT/repack.sh"
 trap 'status=$?; end_hosts; end_all "$status"' EXIT
 
 on() {
     on_host lb "$@"
 }
 
-# Packages a binary without compression or symbols, which are slow, and prints the path: pack SCRIPT PROGRAM DIRECTORY [OPTIONS...]
+# Packages a binary without compression or symbols, which are slow, and prints the path: pack SCRIPT PROGRAM DIRECTORY
 pack() {
-    env DPKG_DEB_COMPRESSOR_TYPE=none DEB_BUILD_OPTIONS=noautodbgsym APUS="$2" "$1" --output "$3" "${@:4}" >"$3.list"
+    env DPKG_DEB_COMPRESSOR_TYPE=none DEB_BUILD_OPTIONS=noautodbgsym APUS="$2" "$1" --output "$3" >"$3.list"
     grep '/apus_[^/]*\.deb$' "$3.list"
 }
 
@@ -87,9 +89,9 @@ both_report() {
     done
 }
 
-# Rolls out a listener that responds with $1, and has the additional keys in $2.
+# Rolls out a listener that responds with $1.
 roll_out() {
-    on sh -c 'cat >/srv/site.yaml' <<<"listeners: {shared: {address: '127.0.0.1:0', routes: [{respond: {body: $1}}], ${2:-}}}"
+    on sh -c 'cat >/srv/site.yaml' <<<"listeners: {shared: {address: '127.0.0.1:0', routes: [{respond: {body: $1}}]}}"
     on apus rollout /srv/site.yaml --watch 0s --note "$1"
 }
 
@@ -124,25 +126,23 @@ runs_new_program() {
     [[ $(programs) == "$(on sha256sum /usr/bin/apus | cut -d ' ' -f 1)" && $(programs) != "$OLD_PROGRAM" ]]
 }
 
-# A stored rollout has `jwt` without `audience`, so the upgrade must wait for the administrator.
-check_upgrade_step() {
-    local keys="jwks_url: 'http://127.0.0.1:8000/keys'"
-    expect "the package of $REVISION installs again" install_package "$OLD"
-    expect "  and accepts jwt without audience" roll_out tokens "jwt: {$keys}"
+# The package of the previous release, with a lower version, stands in for an older release.
+check_outdated_release() {
+    expect "a package below 0.7.0 installs" install_package "$OUTDATED"
     expect "the new package installs over it" install_package "$DEB"
-    expect "  and prints the step" grep "site\.yaml:1:.*'audience'.*apus rollout" "$WORK/install.log"
-    expect "  and the command that finishes the upgrade" grep 'run: sudo /usr/libexec/apus/rolling-restart' "$WORK/install.log"
+    expect "  and says to install 0.7.0 first" grep 'install 0\.7\.0 first' "$WORK/install.log"
     expect "  and leaves the old instances running" test "$(programs)" = "$OLD_PROGRAM"
-    expect "the old instances accept the step" roll_out audience "jwt: {$keys, audience: api}"
-    expect "  and no step is left" on runuser --user=apus -- apus check --upgrade
-    expect "the command finishes the upgrade" on /usr/libexec/apus/rolling-restart
+    expect "the package of $REVISION installs again" install_package "$OLD"
+    expect "the new package installs over it" install_package "$DEB"
     expect "  and both instances run the new binary" runs_new_program
 }
 
 clone_revision "$REVISION"
 build_revision "$REVISION"
 mkdir "$WORK/old"
-OLD=$(pack "$CLONE/Packaging/build-deb.sh" "$APUS_OLD" "$WORK/old" --version 0.0.1)
+OLD=$(pack "$CLONE/Packaging/build-deb.sh" "$APUS_OLD" "$WORK/old")
+OUTDATED=$WORK/outdated.deb
+repack "$OLD" "$OUTDATED" 0.6.0 true
 if [[ -z $DEB ]]; then
     build_apus
     mkdir "$WORK/new"
@@ -150,7 +150,7 @@ if [[ -z $DEB ]]; then
 fi
 make_debian bookworm >"$WORK/debian.log" 2>&1 || die "could not bootstrap Debian: $(tail -n 5 "$WORK/debian.log")"
 start_host lb bookworm
-for package in "$OLD" "$DEB"; do on sh -c 'cat >"/srv/$1"' sh "${package##*/}" <"$package"; done
+for package in "$OLD" "$OUTDATED" "$DEB"; do on sh -c 'cat >"/srv/$1"' sh "${package##*/}" <"$package"; done
 start_backends_there
 
 expect "the package of $REVISION installs" on apt-get install --yes "/srv/${OLD##*/}"
@@ -176,7 +176,7 @@ sleep 1
 expect "the new package installs over it" install_package "$DEB"
 expect "both instances run the new binary" runs_new_program
 expect "configuration and key are unchanged" test "$BEFORE" = "$(on sha256sum /etc/apus/apus.yaml /etc/apus/cluster.key)"
-expect "the configuration is valid" on runuser --user=apus -- apus check
+expect "the configuration is valid, and needs no upgrade step" on runuser --user=apus -- apus check --upgrade
 expect "the override still applies" test "$(answers_of)" = 8000
 expect "  and is listed" on sh -c 'apus overrides | grep "127.0.0.1:8001"'
 whole() {
@@ -197,7 +197,7 @@ expect "the last rollout can be reverted" on apus rollout back
 expect "  and the first one is served" wait_until 10 both_respond 127.0.0.1 '^first 200$'
 expect "the ban can be lifted" on apus unban "$BANNED"
 expect "  and the client is served" wait_until 10 both_respond "$BANNED" '^first 200$'
-check_upgrade_step
+check_outdated_release
 log "state stored by earlier releases"
 dpkg-deb --extract "$DEB" "$WORK/unpacked"
 APUS=$WORK/unpacked/usr/bin/apus "$APUS_ROOT/Integration/checks/stored-state/check.sh" || fail "the stored-state check passes"
