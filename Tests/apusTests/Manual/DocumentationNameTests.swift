@@ -52,8 +52,6 @@ struct DocumentationNameTests {
         for (index, piece) in Self.prose(of: page).components(separatedBy: "`").enumerated() where index % 2 == 1 {
             let words = piece.split { $0 == " " || $0 == "\n" }.map(String.init)
             guard words.count > 1, words[0] == "apus" else { continue }
-            let isRenamed = CommandHint.hint(for: Array(words.dropFirst()))?.contains(" is now ") == true
-            if isRenamed, page == "docs/upgrading.md" { continue }
             let name = [words.dropFirst().prefix(2).joined(separator: " "), words[1]].first { known[$0] != nil }
             let options = words.filter { $0.hasPrefix("--") }.map { String($0.dropFirst(2)) }
             #expect(name != nil, "\(piece)")
@@ -69,10 +67,8 @@ struct DocumentationNameTests {
         let known = try names(in: Manual.text(of: "apus.1"))
         #expect(known.count > 50)
         for page in Manual.pages {
-            // The upgrade page lists the metrics that this release has removed.
-            let text = Manual.source(of: page).replacing(/\| The metric `\w+` \|/, with: "")
             // A histogram has three series.
-            let named = names(in: text).map { $0.replacing(/_(bucket|sum|count)$/, with: "") }
+            let named = names(in: Manual.source(of: page)).map { $0.replacing(/_(bucket|sum|count)$/, with: "") }
             #expect(Set(named).subtracting(known) == [], "\(page)")
         }
     }
