@@ -2,7 +2,7 @@
 # Earlier revisions of this repository, each in a clone below .build-revisions that is kept; source it after lib.sh.
 
 # shellcheck disable=SC2034 # for the scripts that source this file
-PREVIOUS_RELEASE=c32ae21a
+PREVIOUS_RELEASE=b9b92cc13
 
 # Sets CLONE to the clone of a revision: clone_revision REVISION
 clone_revision() {

@@ -14,6 +14,9 @@ import Testing
         (entry.signature, entry.formerNames, entry.failsBack) = (1 << 63, ["database"], true)
         (entry.quorum, entry.claim, entry.isFenced) = (2, "10.0.0.2:1", true)
         entry.side = .init(partners: ["lb-2"], since: 1 << 40, isServing: true, hostCount: 2)
+        entry.hosts.names = ["h", "i"]
+        entry.hosts.size = 2
+        entry.isReturning = true
         var report = ActiveReport()
         (report.sender, report.sequence, report.entries) = (.init(name: "lb-1", epoch: 1 << 40), 300, [entry, .init()])
         (report.host, report.isVoter, report.missing, report.confirmed) = ("h", true, ["lb-3"], ["db"])

@@ -5,20 +5,20 @@ import Testing
 
 @testable import Control
 
-/// The report that 0.6.0 sends to other members and returns from `/v1/cluster`.
+/// The report that 0.7.0 sends to other members and returns from `/v1/cluster`.
 @Suite("Backward compatibility of reports", .sockets)
 struct ReleasedReportTests {
     private static let packed = """
-        d80406040402f4036401cd00000003617069116c656173745f636f6e6e656374696f6e7303d80406040402f40364024400000003\
+        d80406040402f4036401d900000003617069116c656173745f636f6e6e656374696f6e7303d80406040402f40364024600000003\
         6f6e65066170703a38300b31302e302e302e313a3830016102757000000502280106000000046c622d325a0000d80406040402f4\
-        036400003204736c6f770000000000480000000374776f0012756e69783a2f72756e2f74776f2e736f636b0004646f776e0a7374\
-        61747573203530330c010164000106000000046c622d31000100000000000000640000010000000b636f6e7461696e6572206100\
-        0000010000d804060000000154000000037765620b302e302e302e303a3434330468747470011e01020000193230206174206120\
-        74696d6520627920636c69656e745f6970011900000006474554202f61036170690839207065722031733c000000000001200000\
-        000c6c697374656e6572207765620c2f6574632f7765622e70656d80a4a7da0600011c00000080e2cfaa06066e6f746963650f62\
-        61636b656e6420697320646f776e01200000000b636f6e7461696e65722061056572726f720d756e6b6e6f776e206c6162656c01\
-        1400000000056572726f720c696e76616c69642066696c65010500000064c8010304011b0000000672656c6f6164056572726f72\
-        0c696e76616c69642066696c6500
+        036400003204736c6f7700000000000008510000000374776f0012756e69783a2f72756e2f74776f2e736f636b0004646f776e0a\
+        737461747573203530330c010164000106000000046c622d3100010000000000000064000001000000077374616e646279000b63\
+        6f6e7461696e65722061000000010000d80406000000100154000000037765620b302e302e302e303a3434330468747470011e01\
+        02000019323020617420612074696d6520627920636c69656e745f6970011900000006474554202f610361706908392070657220\
+        31733c000000000001200000000c6c697374656e6572207765620c2f6574632f7765622e70656d80a4a7da0600011c00000080e2\
+        cfaa06066e6f746963650f6261636b656e6420697320646f776e01200000000b636f6e7461696e65722061056572726f720d756e\
+        6b6e6f776e206c6162656c00010500000064c8010304011b0000000672656c6f6164056572726f720c696e76616c69642066696c\
+        6500
         """
 
     private static let json = #"""
@@ -31,16 +31,17 @@ struct ReleasedReportTests {
         "messages":[{"level":"notice","member":"lb-1","text":"backend is down","time":1700000000}],"node":"lb-1",\#
         "older":[],"pools":[{"algorithm":"least_connections","backends":[{"address":"10.0.0.1:80",\#
         "configured_weight":2,"down_seconds":0,"effective_weight":2.5,"entry":"app:80","in_flight_here":4,\#
-        "keeps_sessions":false,"name":"one","state":"up","traffic":{"failures_per_second":0.1,"in_flight":4,\#
-        "p50_seconds":0.0008,"p99_seconds":0.00241,"requests_per_second":10},"warmth":40,"weight":5,\#
+        "keeps_sessions":false,"max_connections":8,"name":"one","state":"up","traffic":{"failures_per_second":0.1,\#
+        "in_flight":4,"p50_seconds":0.0008,"p99_seconds":0.00241,"requests_per_second":10},"warmth":40,"weight":5,\#
         "weight_decision":{"expires_seconds":90,"origin":"lb-2"},"weight_reason":"slow","zone":"a"},\#
         {"address":"unix:/run/two.sock","configured_weight":1,"down_seconds":12,"drain_decision":{"origin":"lb-1"},\#
-        "effective_weight":1,"in_flight_here":0,"keeps_sessions":true,"name":"two","reason":"status 503",\#
-        "standby":true,"state":"down","traffic":{"failures_per_second":0,"in_flight":0,"requests_per_second":0},\#
-        "warmth":100,"weight":1}],"name":"api","origin":"container a","states":{"down":1,"up":1},\#
+        "effective_weight":1,"idle_reason":"standby","in_flight_here":0,"keeps_sessions":true,"name":"two",\#
+        "reason":"status 503","standby":true,"state":"down","traffic":{"failures_per_second":0,"in_flight":0,\#
+        "requests_per_second":0},"warmth":100,"weight":1}],"max_connections":16,"name":"api","origin":"container a",\#
+        "states":{"down":1,"up":1},"traffic":{"failures_per_second":0.1,"in_flight":4,"p50_seconds":0.0008,\#
+        "p99_seconds":0.00241,"requests_per_second":10},"waiting":3}],"silent":[],"time":0,\#
         "traffic":{"failures_per_second":0.1,"in_flight":4,"p50_seconds":0.0008,"p99_seconds":0.00241,\#
-        "requests_per_second":10},"waiting":3}],"silent":[],"time":0,"traffic":{"failures_per_second":0.1,\#
-        "in_flight":4,"p50_seconds":0.0008,"p99_seconds":0.00241,"requests_per_second":10}}
+        "requests_per_second":10}}
         """#
 
     private static let report: NodeReport = {
@@ -56,6 +57,8 @@ struct ReleasedReportTests {
         two.drainOverride = .init(value: true, originNode: "lb-1")
         (pool.name, pool.algorithm, pool.queuedRequestCount) = ("api", "least_connections", 3)
         (one.weightPercent, one.weightReason, two.isStandby) = (50, "slow", true)
+        two.idleReason = "standby"
+        (one.maxConnections, pool.maxConnections) = (8, 16)
         (pool.traffic, pool.backends) = (one.traffic, [one, two])
         (pool.configurationSource, pool.isUnrouted) = ("container a", true)
         (pool.failureWindow.requests, pool.failureWindow.failures) = (600, 6)

@@ -20,6 +20,8 @@ from common import (
     room_backends,
     start_backends,
 )
+from default_directories import record_default_directories
+from ingress_hosts import record_ingress_hosts
 from kit import serve_http, until
 from oidc import log_in, start_provider
 from rollouts import record_rollouts
@@ -90,6 +92,10 @@ def fill(node, values):
 def main():
     values = {"acme": sys.argv[4], "issuer": start_provider(KEY), "names": HOST}
     values |= {"blocklist": start_server(Blocklist), "ask": start_server(Permission)}
+    for name in ["ingress", "default", "state"]:
+        shutil.rmtree(OUTPUT / name, ignore_errors=True)
+    record_ingress_hosts(PROGRAM, WORK / "ingress", OUTPUT / "ingress")
+    record_default_directories(PROGRAM, WORK / "default", OUTPUT / "default")
     STATE.mkdir()
     record_rollouts(PROGRAM, WORK)
     start_backends(WORK)
@@ -99,7 +105,6 @@ def main():
     expected = observe(node, cookies)
     node.stop()
     assert acme_record(STATE, "course", "pending.example").get("answers"), "the order is no longer pending"
-    shutil.rmtree(OUTPUT / "state", ignore_errors=True)
     shutil.copytree(STATE, OUTPUT / "state")
     shutil.copy(TEMPLATE, OUTPUT)
     manifest = {"time": int(time.time()) + 1, "values": values, "cookies": cookies, "expected": expected}

@@ -7,7 +7,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
 
 if [[ -z ${APUS_IN_NAMESPACE:-} ]]; then
     # shellcheck disable=SC2153 # the script that sources this file sets PACKAGES
-    require_packages iproute2 openssl python3 util-linux "${PACKAGES[@]}"
+    require_packages iproute2 mount openssl python3 util-linux "${PACKAGES[@]}"
     build_apus
     namespaces=(--net)
     if ((EUID != 0)); then namespaces+=(--map-root-user); fi

@@ -9,6 +9,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from common import HOST, JSONHandler, RecordedNode, acme_record, active_backend, configure, decode, get, observe, openssl, start_backends
+from default_directories import verify_default_directories
+from ingress_hosts import verify_ingress_hosts
 from kit import serve_http, until
 
 PROGRAM, RECORDING, WORK = sys.argv[1], Path(sys.argv[2]), Path(sys.argv[3])
@@ -90,6 +92,9 @@ def main():
     # Resuming an order discards its stored challenges, so the node starts without that name.
     configure(RECORDING / "apus.yaml", WORK, MANIFEST["values"] | {"names": HOST})
     verify(RecordedNode(PROGRAM, WORK).start())
+    for name, verify_directory in [("ingress", verify_ingress_hosts), ("default", verify_default_directories)]:
+        if (RECORDING / name).is_dir():
+            verify_directory(PROGRAM, RECORDING / name, WORK / name, check)
 
 
 main()

@@ -153,7 +153,7 @@ struct PacketSample: Equatable {
     private static func record(_ state: MemberState) -> MemberRecord {
         let isAccused = state == .suspect || state == .dead
         let other = PeerAddress(bytes: [0x20, 0x01, 0x0D, 0xB8] + [UInt8](repeating: 1, count: 12), port: 7_947)
-        return MemberRecord(
+        var record = MemberRecord(
             identity: isAccused ? request.sender : sender,
             incarnation: 300,
             state: state,
@@ -169,6 +169,8 @@ struct PacketSample: Equatable {
             accuserHash: isAccused ? 0xDEAD_BEEF_0123_4567 : 0,
             ageSeconds: state == .dead ? 70_000 : 0
         )
+        if !isAccused { record.metadata.configurationDigest = 0x0102_0304_0506_0708 }
+        return record
     }
 
     private static let overrides = [

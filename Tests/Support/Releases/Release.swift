@@ -21,9 +21,11 @@ package enum Release: String, Sendable, CaseIterable {
     case r7f74093d = "7f74093d"
     /// Version 0.6.0, the first release with on-demand certificates.
     case c32ae21a
+    /// Version 0.7.0, the first release with owners of Ingress hosts and a default state directory for each file.
+    case b9b92cc13
 
     /// The newest recorded release.
-    package static let previous: Release = .c32ae21a
+    package static let previous: Release = .b9b92cc13
 
     /// The release that is being recorded: tests write its files before they read them.
     private static let recorded = ProcessInfo.processInfo.environment["APUS_RECORD"]

@@ -1,28 +1,14 @@
 import FoundationEssentials
+import TestGenerators
 import TestSupport
 import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 
 @Suite("Configurations of the previous release", .sockets, DedicatedThreadsTrait.cpuBound)
 struct ReleasedConfigurationTests {
-    /// The recorded values of omitted keys whose default has changed since the release.
-    private static let formerDefaults: [String] = [
-        "web.listeners[web].routes[5].target.redirect.status: 301",
-        "web.listeners[web].routes[7].target.redirect.status: 301",
-        "web.pools[web].stickySessions.onFull: move",
-        "web.pools[next].stickySessions.onFull: move",
-        "conditions.pools[tools].stickySessions.onFull: move",
-        "caches.pools[games].stickySessions.onFull: wait",
-        "web.listeners[web].routes[1].match.body.maxBodyBytes: 65536",
-        "web.listeners[web].routes[2].match.body.maxBodyBytes: 65536",
-        "web.listeners[web].routes[3].match.body.maxBodyBytes: 65536",
-        "acme.acme.challenges: [tls]",
-        "scripts.acme.challenges: [tls]",
-        "layer4.kubernetes.restrictsHostToOneNamespace: false",
-    ]
-
     /// The names of a release's configuration files, without their extension.
     private static func names(of release: Release) throws -> [String] {
         let files = try FileManager.default.contentsOfDirectory(atPath: release.path(of: "configurations"))
@@ -39,14 +25,9 @@ struct ReleasedConfigurationTests {
         let yaml = try release.text(of: "configurations/\(name).yaml")
         let configuration = try Configuration.load(yaml: yaml, file: name) { _ in nil }
         var lines = ValueSnapshot.lines(of: configuration, at: name)
-        // The release recorded `exclusive_hosts: true` as a Boolean.
-        lines = lines.map { $0.replacing("hostExclusivity: strict", with: "restrictsHostToOneNamespace: true") }
-        // It allowed rollouts one directory.
-        lines = lines.map { $0.replacing(#/allowedDirectories: \[(.*)\]/#) { "allowedDirectory: \($0.1)" } }
         // Absent values are recorded only for the minimal configuration, which omits the most.
         if name != "minimal" { lines.removeAll { $0.hasSuffix(": none") || $0.hasSuffix(": []") } }
-        let missing = try release.missing(in: "configurations/\(name).txt", from: lines)
-        #expect(missing.filter { !Self.formerDefaults.contains($0) } == [])
+        #expect(try release.missing(in: "configurations/\(name).txt", from: lines) == [])
     }
 
     @Test("every released key is still known and used by a recorded configuration")

@@ -1,0 +1,1 @@
+include: [listeners.yaml, maps.yaml]

@@ -1,0 +1,1 @@
+{"listeners": {"shared": {"address": "127.0.0.1:0", "limits": {"header_count": 20}, "error_pages": {"431": "431.txt"}, "routes": [{"respond": {"body": "${map:note}"}}]}}}
