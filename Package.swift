@@ -71,7 +71,7 @@ let groups: KeyValuePairs<String, [Target]> = [
             dependencies: modules(["Base", "CLinux", "Cryptography", "Gossip"], and: nio + logging + lifecycle)
         ),
         .target(name: "SharedTables", dependencies: ["Base"]),
-        .target(name: "Rollouts", dependencies: ["ApusConfiguration", "Base", "Cryptography", "Statistics"]),
+        .target(name: "Rollouts", dependencies: ["Base", "Cryptography", "Statistics"]),
     ],
     "DataPlane": [
         .target(
@@ -92,7 +92,7 @@ let groups: KeyValuePairs<String, [Target]> = [
         .target(
             name: "EventLoops",
             dependencies: modules(
-                ["ApusConfiguration", "Base", "CLinux", "Files", "HTTPWire", "Systemd"],
+                ["Base", "CLinux", "Files", "HTTPWire", "Systemd"],
                 and: nio + tls
             )
         ),
@@ -126,9 +126,9 @@ let groups: KeyValuePairs<String, [Target]> = [
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Base", "Caching", "Certificates", "ClientLimits", "Cluster",
-                    "Containers", "Control", "Cryptography", "Discovery", "EventLoops", "Files", "Gossip", "Health",
-                    "HTTPClient", "HTTPWire", "Kubernetes", "Logs", "Proxy", "Rollouts", "Routing", "SharedTables",
-                    "Statistics", "Systemd", "TLS",
+                    "ConfigurationReader", "Containers", "Control", "Cryptography", "Discovery", "EventLoops", "Files",
+                    "Gossip", "Health", "HTTPClient", "HTTPWire", "Kubernetes", "Logs", "Proxy", "Rollouts", "Routing",
+                    "SharedTables", "Statistics", "Systemd", "TLS",
                 ],
                 and: nio + logging + lifecycle
             )
@@ -145,13 +145,17 @@ let groups: KeyValuePairs<String, [Target]> = [
         ),
         .target(name: "Dashboard", resources: dashboardFiles.map { .embedInCode("Files/\($0)") }),
         // Not plain "Configuration": swift-configuration has a module of that name.
+        .target(name: "ApusConfiguration", dependencies: ["Base", "CPCRE2", "FastCGI"]),
         .target(
-            name: "ApusConfiguration",
-            dependencies: ["Base", "CPCRE2", "CYAML", "FastCGI"]
+            name: "ConfigurationReader",
+            dependencies: ["ApusConfiguration", "Base", "CPCRE2", "CYAML", "FastCGI"]
         ),
         .target(
             name: "Discovery",
-            dependencies: modules(["ApusConfiguration", "Base", "CAres", "CLinux"], and: logging)
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "CAres", "CLinux", "ConfigurationReader"],
+                and: logging
+            )
         ),
         .target(
             name: "Certificates",
@@ -166,17 +170,17 @@ let groups: KeyValuePairs<String, [Target]> = [
         .target(name: "Statistics", dependencies: ["Base"]),
     ],
     "Translators": [
-        .target(name: "Import", dependencies: ["ApusConfiguration", "Base"]),
-        .target(name: "Kubernetes", dependencies: ["ApusConfiguration", "Base", "Import"]),
-        .target(name: "Containers", dependencies: ["ApusConfiguration", "Base", "Discovery"]),
+        .target(name: "Import", dependencies: ["ApusConfiguration", "Base", "ConfigurationReader"]),
+        .target(name: "Kubernetes", dependencies: ["ApusConfiguration", "Base", "ConfigurationReader", "Import"]),
+        .target(name: "Containers", dependencies: ["ApusConfiguration", "Base", "ConfigurationReader", "Discovery"]),
     ],
     "CLI": [
         .executableTarget(
             name: "apus",
             dependencies: modules(
                 [
-                    "Auth", "ApusConfiguration", "Base", "CCrash", "Control", "Demo", "Gossip", "HTTPWire", "Import",
-                    "Kubernetes", "Node", "Rollouts", "Statistics", "Terminal",
+                    "ApusConfiguration", "Auth", "Base", "CCrash", "ConfigurationReader", "Control", "Demo", "Gossip",
+                    "HTTPWire", "Import", "Kubernetes", "Node", "Rollouts", "Statistics", "Terminal",
                 ],
                 and: nio + logging + arguments
             )
@@ -239,12 +243,18 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-ssl", .upToNextMinor(from: "2.37.0")),
     ],
     targets: [
-        // Shared test support: random inputs and configurations, samples, HTTP/2 frames, a virtual network, and
+        // Shared test support: random inputs, samples, HTTP/2 frames, a virtual network, and
         // recorded output of releases.
         .target(
             name: "TestSupport",
-            dependencies: ["ApusConfiguration", "Balancing", "Base", "CNGHTTP2", "Gossip", "HTTPWire"],
+            dependencies: ["Base", "CNGHTTP2", "Gossip", "HTTPWire"],
             path: "Tests/Support"
+        ),
+        // Random configurations, and requests and responses for them.
+        .target(
+            name: "TestGenerators",
+            dependencies: ["ApusConfiguration", "Base", "ConfigurationReader", "HTTPWire", "TestSupport"],
+            path: "Tests/Generators"
         ),
         // Separate from TestSupport, because the fuzzer links that module without the testing library.
         .target(name: "TestTraits", dependencies: ["Base"], path: "Tests/TestTraits"),
@@ -253,7 +263,7 @@ let package = Package(
             name: "LogsTests",
             dependencies: modules(["Base", "Logs", "TestSupport", "TestTraits"], and: logging)
         ),
-        .testTarget(name: "BaseTests", dependencies: ["Base", "TestSupport"]),
+        .testTarget(name: "BaseTests", dependencies: ["Base", "TestSupport", "TestTraits"]),
         .testTarget(name: "HTTPWireTests", dependencies: ["Base", "HTTPWire", "TestSupport"]),
         .testTarget(name: "FastCGITests", dependencies: ["FastCGI", "HTTPWire", "TestSupport"]),
         .target(name: "CQUICClient", dependencies: ["CQUIC"], path: "Tests/CQUICClient"),
@@ -271,7 +281,7 @@ let package = Package(
         .testTarget(name: "TracingTests", dependencies: ["TestSupport", "Tracing"]),
         .testTarget(name: "StatisticsTests", dependencies: ["Base", "Statistics"]),
         .testTarget(name: "SharedTablesTests", dependencies: ["Base", "SharedTables"]),
-        .testTarget(name: "RolloutsTests", dependencies: ["ApusConfiguration", "Base", "Rollouts", "Statistics"]),
+        .testTarget(name: "RolloutsTests", dependencies: ["Base", "Rollouts", "Statistics"]),
         .testTarget(name: "CryptographyTests", dependencies: ["Cryptography", "TestSupport"]),
         .testTarget(
             name: "AuthTests",
@@ -283,21 +293,27 @@ let package = Package(
             exclude: ["Sealing/Fixtures"]
         ),
         .testTarget(
-            name: "ConfigurationTests",
-            dependencies: ["ApusConfiguration", "Base", "TestSupport", "Rollouts"]
+            name: "ConfigurationReaderTests",
+            dependencies: ["ApusConfiguration", "Base", "ConfigurationReader", "Rollouts", "TestSupport"]
         ),
         .testTarget(name: "FilesTests", dependencies: ["ApusConfiguration", "Base", "Files", "HTTPWire"]),
         .testTarget(
             name: "KubernetesTests",
             dependencies: [
-                "ApusConfiguration", "Base", "ClientLimits", "HTTPWire", "Kubernetes", "Proxy", "Routing",
-                "TestSupport", "TestTraits",
+                "ApusConfiguration", "Base", "ClientLimits", "ConfigurationReader", "HTTPWire", "Kubernetes", "Proxy",
+                "Routing", "TestSupport", "TestTraits",
             ]
         ),
-        .testTarget(name: "ImportTests", dependencies: ["ApusConfiguration", "Import", "TestSupport"]),
+        .testTarget(
+            name: "ImportTests",
+            dependencies: ["ApusConfiguration", "Base", "ConfigurationReader", "Import", "TestSupport"]
+        ),
         .testTarget(
             name: "DiscoveryTests",
-            dependencies: modules(["ApusConfiguration", "Base", "Discovery", "TestTraits"], and: logging)
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "ConfigurationReader", "Discovery", "TestTraits"],
+                and: logging
+            )
         ),
         .testTarget(
             name: "ControlTests",
@@ -308,7 +324,9 @@ let package = Package(
         ),
         .testTarget(
             name: "ContainersTests",
-            dependencies: ["ApusConfiguration", "Containers", "Discovery", "TestSupport"]
+            dependencies: [
+                "ApusConfiguration", "ConfigurationReader", "Containers", "Discovery", "TestSupport", "TestTraits",
+            ]
         ),
         .testTarget(
             name: "EventLoopsTests",
@@ -334,14 +352,15 @@ let package = Package(
         .testTarget(
             name: "RoutingTests",
             dependencies: [
-                "ApusConfiguration", "Balancing", "Base", "ClientLimits", "HTTPWire", "Routing", "TestSupport",
+                "ApusConfiguration", "Balancing", "Base", "ClientLimits", "ConfigurationReader", "HTTPWire", "Routing",
+                "TestSupport",
             ]
         ),
         .testTarget(
             name: "ClientLimitsTests",
             dependencies: [
-                "ApusConfiguration", "Balancing", "Base", "ClientLimits", "HTTPWire", "Routing", "SharedTables",
-                "TestSupport",
+                "ApusConfiguration", "Balancing", "Base", "ClientLimits", "ConfigurationReader", "HTTPWire", "Routing",
+                "SharedTables", "TestSupport",
             ]
         ),
         .testTarget(
@@ -349,8 +368,8 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "ClusterLimits",
-                    "Cryptography", "EventLoops", "Gossip", "Health", "HTTPClient", "HTTPWire", "Logs", "Routing",
-                    "TestSupport", "TLS", "TestTraits",
+                    "ConfigurationReader", "Cryptography", "EventLoops", "Gossip", "Health", "HTTPClient", "HTTPWire",
+                    "Logs", "Routing", "TestSupport", "TestTraits", "TLS",
                 ],
                 and: nio + nioEmbedded + tls + logging
             )
@@ -360,9 +379,9 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Balancing", "Base", "Caching", "Certificates", "ClientLimits",
-                    "Cryptography", "CZlib", "EventLoops", "FastCGI", "Gossip", "Health", "HTTPWire", "Logs",
-                    "Multiplexing", "Proxy", "Routing", "SharedTables", "Statistics", "Systemd", "TestSupport",
-                    "TestTraits", "TLS", "Tracing",
+                    "ConfigurationReader", "Cryptography", "CZlib", "EventLoops", "FastCGI", "Gossip", "Health",
+                    "HTTPWire", "Logs", "Multiplexing", "Proxy", "Routing", "SharedTables", "Statistics", "Systemd",
+                    "TestGenerators", "TestSupport", "TestTraits", "TLS", "Tracing",
                 ],
                 and: nio + nioEmbedded + tls + logging
             )
@@ -378,7 +397,10 @@ let package = Package(
         .target(
             name: "Harness",
             dependencies: modules(
-                ["ApusConfiguration", "Base", "Control", "Cryptography", "Discovery", "Node", "TestSupport"],
+                [
+                    "ApusConfiguration", "Base", "ConfigurationReader", "Control", "Cryptography", "Discovery", "Node",
+                    "TestSupport",
+                ],
                 and: nio + logging + lifecycle
             ),
             path: "Tests/Harness"
@@ -387,9 +409,10 @@ let package = Package(
             name: "NodeTests",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Auth", "Base", "Certificates", "ClientLimits", "Cluster", "Control",
-                    "Cryptography", "EventLoops", "Gossip", "Harness", "Node", "Proxy", "Rollouts", "Routing",
-                    "SharedTables", "Statistics", "Systemd", "TestSupport", "TestTraits",
+                    "ApusConfiguration", "Auth", "Base", "Certificates", "ClientLimits", "Cluster",
+                    "ConfigurationReader", "Control", "Cryptography", "EventLoops", "Gossip", "Harness", "Node",
+                    "Proxy", "Rollouts", "Routing", "SharedTables", "Statistics", "Systemd", "TestGenerators",
+                    "TestSupport", "TestTraits",
                 ],
                 and: nio + logging
             )
@@ -398,22 +421,25 @@ let package = Package(
             name: "ProtocolTests",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Backends", "Base", "Certificates", "CQUICClient", "Cryptography", "Harness",
-                    "HTTPClient", "Node", "SharedTables", "TestSupport", "TestTraits", "TLS",
+                    "ApusConfiguration", "Backends", "Base", "Certificates", "ConfigurationReader", "CQUICClient",
+                    "Cryptography", "Harness", "HTTPClient", "Node", "SharedTables", "TestSupport", "TestTraits", "TLS",
                 ],
                 and: nio + tls
             )
         ),
         .testTarget(
             name: "DemoTests",
-            dependencies: modules(["ApusConfiguration", "Control", "Demo", "Statistics", "Terminal"], and: nio)
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "ConfigurationReader", "Control", "Demo", "Statistics", "Terminal"],
+                and: nio
+            )
         ),
         .testTarget(
             name: "apusTests",
             dependencies: modules(
                 [
-                    "apus", "ApusConfiguration", "Base", "Control", "Demo", "Node", "Statistics", "Terminal",
-                    "TestSupport", "TestTraits",
+                    "apus", "ApusConfiguration", "Base", "ConfigurationReader", "Control", "Demo", "Node", "Statistics",
+                    "Terminal", "TestGenerators", "TestSupport", "TestTraits",
                 ],
                 and: nio + arguments
             )
@@ -422,8 +448,9 @@ let package = Package(
             name: "Simulation",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "ClusterLimits", "Gossip",
-                    "Health", "HTTPWire", "Routing", "SharedTables", "Statistics", "TestTraits",
+                    "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "ClusterLimits",
+                    "ConfigurationReader", "Gossip", "Health", "HTTPWire", "Routing", "SharedTables", "Statistics",
+                    "TestTraits",
                 ],
                 and: nio + nioEmbedded + logging
             )
@@ -432,9 +459,9 @@ let package = Package(
         .testTarget(
             name: "Fuzz",
             dependencies: [
-                "ApusConfiguration", "Auth", "Base", "Certificates", "Cluster", "Containers", "Cryptography", "FastCGI",
-                "Gossip", "HTTPWire", "Import", "Kubernetes", "Rollouts", "Routing", "SharedTables", "Statistics",
-                "TestSupport", "TLS",
+                "ApusConfiguration", "Auth", "Base", "Certificates", "Cluster", "ConfigurationReader", "Containers",
+                "Cryptography", "FastCGI", "Gossip", "HTTPWire", "Import", "Kubernetes", "Rollouts", "Routing",
+                "SharedTables", "Statistics", "TestSupport", "TLS",
             ]
         ),
     ],

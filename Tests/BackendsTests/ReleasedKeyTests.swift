@@ -8,6 +8,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Backends
 @testable import ClientLimits
+@testable import ConfigurationReader
 @testable import Routing
 
 /// Keys and cookies that must stay compatible between releases.

@@ -1,3 +1,4 @@
+import Base
 import Logging
 import NIOCore
 import NIOEmbedded
@@ -5,6 +6,7 @@ import TestSupport
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import ConfigurationReader
 
 extension Sample {
     static func backend(_ name: String, _ address: Endpoint, maxConnections: Int? = nil) -> Pool.Backend {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Statistics
 import TestTraits
 import Testing

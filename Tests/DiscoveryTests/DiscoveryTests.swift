@@ -4,6 +4,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Discovery
 
 /// Pools whose backends come, go and move.

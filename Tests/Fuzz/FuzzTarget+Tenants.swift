@@ -2,6 +2,7 @@ import FoundationEssentials
 import TestSupport
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Containers
 @testable import Kubernetes
 @testable import Routing

@@ -1,4 +1,5 @@
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Discovery
 
 /// A fake Docker source whose containers contribute configuration fragments.

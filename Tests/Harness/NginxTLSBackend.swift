@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Glibc
 
 /// An nginx TLS backend that responds with the connection number, SNI name and client certificate subject.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import TestSupport
 
 /// The parts of a message received on one stream.

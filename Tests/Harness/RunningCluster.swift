@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Logging
 import Node
 import ServiceLifecycle

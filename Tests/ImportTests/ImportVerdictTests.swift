@@ -1,4 +1,6 @@
 import ApusConfiguration
+import Base
+import ConfigurationReader
 import Testing
 
 @testable import Import

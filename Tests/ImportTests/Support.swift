@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 import Testing
 
 @testable import Import
@@ -17,7 +18,7 @@ struct TestFiles: ConfigurationEnvironment {
 
     func paths(matching pattern: String) -> [String] {
         let expression = pattern.split(separator: "*", omittingEmptySubsequences: false).map {
-            StringMatchPattern.escaped(String($0))
+            RegexEscaper.escaped(String($0))
         }
         guard let expression = try? Regex(expression.joined(separator: "[^/]*")) else { return [] }
         return files.keys.filter { $0.wholeMatch(of: expression) != nil }.sorted()

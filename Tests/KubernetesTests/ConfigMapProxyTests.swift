@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Kubernetes
 
 @Suite("The proxies of the controller's ConfigMap") struct ConfigMapProxyTests {

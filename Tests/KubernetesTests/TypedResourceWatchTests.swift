@@ -2,11 +2,12 @@ import ApusConfiguration
 import Glibc
 import Synchronization
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Kubernetes
 
-@Suite(.timeLimit(.minutes(25)))
+@Suite(.sockets, .timeLimit(.minutes(3)))
 struct TypedResourceWatchTests {
     private let store = KubernetesObjectCache()
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import TestSupport
 import TestTraits
 import Testing

@@ -1,4 +1,6 @@
 import ApusConfiguration
+import Base
+import ConfigurationReader
 import EventLoops
 import Systemd
 import TestTraits

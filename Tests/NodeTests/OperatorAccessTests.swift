@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Node
 import TestTraits
 import Testing

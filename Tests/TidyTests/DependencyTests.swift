@@ -25,6 +25,24 @@ import Testing
         #expect(wrong == [])
     }
 
+    /// No request needs the reader, and the data plane would wait for it in each build.
+    @Test("the data plane does not depend on the configuration reader")
+    func dataPlaneNeedsNoReader() {
+        var imports: [String: Set<String>] = [:]
+        for file in tree.sources {
+            imports[file.target, default: []].formUnion(Imports.modules(of: file.swift).map(\.name))
+        }
+
+        var reached: Set<String> = []
+        var waiting = ["Proxy"]
+        while let module = waiting.popLast() {
+            guard reached.insert(module).inserted else { continue }
+            waiting += imports[module == "ApusConfiguration" ? "Configuration" : module] ?? []
+        }
+        #expect(reached.contains("ApusConfiguration"))
+        #expect(reached.filter { imports[$0]?.contains("ConfigurationReader") == true } == [])
+    }
+
     /// The script runs the optimized modules whole, and selects the tests of the others by their files.
     @Test("simulate.sh finds every shortened test")
     func shortenedTestsRunInFull() throws {
@@ -80,11 +98,12 @@ enum PureModules {
     static let names: Set<String> = [
         "HTTPWire", "Multiplexing", "Encoders", "Balancing", "Health", "Statistics", "Tracing", "Cryptography",
         "Auth", "Caching", "FastCGI",
-        "Gossip", "ClusterLimits", "Configuration", "Import", "SharedTables", "Rollouts",
+        "Gossip", "ClusterLimits", "Configuration", "ConfigurationReader", "Import", "SharedTables", "Rollouts",
     ]
     /// The modules that pure ones may import.
     static let foundations: Set<String> = [
         "Base", "Cryptography", "HTTPWire", "Configuration", "Statistics", "Balancing", "Gossip", "FastCGI",
+        "ConfigurationReader",
     ]
     static let forbidden: Set<String> = ["Glibc", "Musl", "Foundation", "Dispatch", "Logging", "CLinux", "CSystemd"]
 }

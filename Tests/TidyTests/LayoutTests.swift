@@ -60,7 +60,7 @@ struct LayoutTests {
     func testsMirrorSources() {
         let modules = Set(tree.all.filter { $0.path.hasPrefix("Sources/") }.map(\.target))
         let others: Set<String> = [
-            "TidyTests", "ProtocolTests", "Simulation", "Support", "TestTraits", "Harness", "Fuzz",
+            "TidyTests", "ProtocolTests", "Simulation", "Support", "Generators", "TestTraits", "Harness", "Fuzz",
         ]
         let strays = Set(tree.tests.map(\.target)).subtracting(others).filter { target in
             !(target.hasSuffix("Tests") && modules.contains(String(target.dropLast("Tests".count))))

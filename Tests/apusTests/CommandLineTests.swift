@@ -1,5 +1,6 @@
 import ApusConfiguration
 import ArgumentParser
+import Base
 import TestTraits
 import Testing
 

@@ -98,7 +98,7 @@ check_symbols() {
     # Finds the function that validates a configuration, including its compiler-generated variants.
     addresses=$(nm "$file" | awk '$3 ~ /ApusConfiguration.*4load5bytes/ && $2 ~ /[Tt]/ { print "0x" $1 }')
     [[ -n $addresses ]] || die "the symbols do not include Configuration.load(bytes:file:checkRegex:)"
-    place=$(addr2line --exe="$file" <<<"$addresses" | awk '/Sources\/ControlPlane\/Configuration\/.*\.swift:[0-9]/ && !seen { print; seen = 1 }')
+    place=$(addr2line --exe="$file" <<<"$addresses" | awk '/Sources\/ControlPlane\/ConfigurationReader\/.*\.swift:[0-9]/ && !seen { print; seen = 1 }')
     [[ -n $place ]] || die "no address in Configuration.load resolves to a source line: $addresses"
     log "symbols: $place"
 }

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import ArgumentParser
+import ConfigurationReader
 
 /// Suggests the Apus command for a mistyped or renamed one, or for one from nginx, HAProxy, Envoy or Caddy.
 enum CommandHint {

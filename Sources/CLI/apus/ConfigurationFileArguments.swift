@@ -1,6 +1,7 @@
 import ApusConfiguration
 import ArgumentParser
 import Base
+import ConfigurationReader
 import Glibc
 import Import
 import Node

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 import Glibc
 
 /// Gives the configuration loader access to the host's files and environment variables.

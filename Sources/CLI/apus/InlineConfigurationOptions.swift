@@ -1,5 +1,6 @@
 import ApusConfiguration
 import ArgumentParser
+import ConfigurationReader
 import Glibc
 import Node
 

@@ -1,4 +1,3 @@
-package import ApusConfiguration
 package import Base
 import Cryptography
 
@@ -30,10 +29,6 @@ package struct ConfigurationBundle: BinaryPackable, Sendable, Equatable {
         }
     }
 
-    package struct BundleError: Error, Equatable {
-        package var message: String
-    }
-
     /// A configuration bundle's maximum total size in bytes and maximum number of files.
     package static let limits = (size: 64 << 20, files: 8_192)
     /// The maximum size of a serialized configuration bundle in bytes.
@@ -45,58 +40,9 @@ package struct ConfigurationBundle: BinaryPackable, Sendable, Equatable {
 
     package init() {}
 
-    /// Bundles a file and the files that it references by relative path.
-    ///
-    /// Validation is left to the nodes, which report errors with line numbers.
-    ///
-    /// - Parameters:
-    ///   - path: The main file.
-    ///   - environment: Reads files of up to the bundle's size limit.
-    /// - Throws: If a file cannot be bundled.
-    package init(path: String, in environment: any ConfigurationEnvironment) throws(BundleError) {
-        let directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
-        // The files still to be bundled, each with the source location that references it and whether it is YAML configuration.
-        var waiting: [(path: String, location: String, isYAML: Bool)] = [
-            (String(path.dropFirst(directory.count)), "", true)
-        ]
-        var (names, size): (Set<String>, Int) = ([], 0)
-        while let (written, location, isYAML) = waiting.popLast() {
-            guard let name = RolloutConfigurationFiles.normalizedPath(written) else {
-                throw BundleError(message: "\(location)\(written) is outside the directory of \(path); move it there")
-            }
-            guard names.insert(name).inserted else { continue }
-            if isYAML, !files.isEmpty, name.contains(where: { "*?[".contains($0) }) {
-                let paths = environment.paths(matching: directory + name).map { String($0.dropFirst(directory.count)) }
-                    .sorted()
-                includePatterns.append(GlobMatch(pattern: name, paths: paths))
-                waiting += paths.filter { !$0.contains { "*?[".contains($0) } }.map { ($0, location, true) }
-                continue
-            }
-            do throws(ConfigurationFileReadError) {
-                files.append(File(name, try environment.readFile(at: directory + name)))
-            } catch {
-                let reason = if case .failure(let reason) = error { reason } else { "it is a directory" }
-                throw BundleError(message: "\(location)\(directory + name) cannot be read: \(reason)")
-            }
-            size += files[files.count - 1].bytes.count
-            guard files.count <= Self.limits.files, size <= Self.limits.size else {
-                throw BundleError(
-                    message:
-                        "\(location)\(name) exceeds the limit of \(Self.limits.files) files and \(Self.limits.size >> 20) MiB"
-                )
-            }
-            guard isYAML, let document = try? YAMLDocument.read(files[files.count - 1].bytes, file: name) else {
-                continue
-            }
-            let own = name.lastIndex(of: "/").map { String(name[...$0]) } ?? ""
-            for (values, isInclude) in [
-                (document["include"]?.stringValues ?? [], true), (document.referencedFiles, false),
-            ] {
-                for (text, line) in values where !text.hasPrefix("/") && !text.contains("${") {
-                    waiting.append((isInclude ? own + text : text, "\(directory + name):\(line): ", isInclude))
-                }
-            }
-        }
+    package init(files: [(path: String, bytes: [UInt8])], includePatterns: [(pattern: String, paths: [String])]) {
+        self.files = files.map { File($0.path, $0.bytes) }
+        self.includePatterns = includePatterns.map { GlobMatch(pattern: $0.pattern, paths: $0.paths) }
     }
 
     package var pathsByIncludePattern: [String: [String]] {
@@ -111,36 +57,5 @@ package struct ConfigurationBundle: BinaryPackable, Sendable, Equatable {
     package mutating func pack(_ packer: inout BinaryPacker) {
         packer.packList(&files)
         packer.packList(&includePatterns)
-    }
-}
-
-extension YAMLDocument {
-    /// All strings in the value, each with its line number.
-    fileprivate var stringValues: [(text: String, line: Int)] {
-        switch value {
-        case .text(let text): [(text, line)]
-        case .list(let elements): elements.flatMap(\.stringValues)
-        case .mapping(let entries): entries.flatMap(\.document.stringValues)
-        }
-    }
-
-    private var children: [YAMLDocument] {
-        switch value {
-        case .text: []
-        case .list(let elements): elements
-        case .mapping(let entries): entries.map(\.document)
-        }
-    }
-
-    /// The map and error page files that the configuration references.
-    fileprivate var referencedFiles: [(text: String, line: Int)] {
-        let listeners = self["listeners"]?.children ?? []
-        let routes = listeners.flatMap { $0["routes"].map { [$0] + $0.children } ?? [] }
-        let pages = (listeners + routes).compactMap { $0["error_pages"] }.flatMap(\.children)
-        let tables = (self["maps"]?.children ?? []).flatMap { map in
-            VariableMapDefinition.Kind.allCases.compactMap { map[$0.rawValue] }
-        }
-        // A table under `maps` is either a file path or inline entries. Keep only the paths, which are YAML nodes without children.
-        return (pages + tables.filter(\.children.isEmpty)).flatMap(\.stringValues)
     }
 }

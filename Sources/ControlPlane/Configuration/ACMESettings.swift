@@ -1,3 +1,5 @@
+package import Base
+
 /// The `certificates` section: ACME settings for listeners with `tls: auto`.
 package struct ACMESettings: Sendable, Equatable {
     /// The contact address of the ACME account; none by default.
@@ -30,6 +32,10 @@ package struct ACMESettings: Sendable, Equatable {
     /// `on_demand.ask`: the URL that allows or denies certificates for unlisted names; nil, the default, orders none.
     package var permissionURL: String?
 
+    package init(contactEmail: String? = nil) {
+        self.contactEmail = contactEmail
+    }
+
     /// An ACME server (RFC 8555).
     package struct ACMEServer: Sendable, Equatable {
         /// The ACME directory URL.
@@ -44,11 +50,13 @@ package struct ACMESettings: Sendable, Equatable {
 
         /// The Let's Encrypt production server, configured as `letsencrypt`.
         package static let letsEncrypt = Self(directoryURL: "https://acme-v02.api.letsencrypt.org/directory")
-        static let letsEncryptStaging = Self(directoryURL: "https://acme-staging-v02.api.letsencrypt.org/directory")
+        package static let letsEncryptStaging = Self(
+            directoryURL: "https://acme-staging-v02.api.letsencrypt.org/directory"
+        )
         /// The ZeroSSL server, configured as `zerossl`; it requires external account binding.
-        static let zeroSSL = Self(directoryURL: "https://acme.zerossl.com/v2/DV90")
+        package static let zeroSSL = Self(directoryURL: "https://acme.zerossl.com/v2/DV90")
         /// ACME servers that can be configured by name.
-        static let wellKnownServersByName = [
+        package static let wellKnownServersByName = [
             "letsencrypt": letsEncrypt,
             "letsencrypt-staging": letsEncryptStaging,
             "zerossl": zeroSSL,
@@ -60,6 +68,11 @@ package struct ACMESettings: Sendable, Equatable {
         package var keyID: String
         /// The path of the file with the base64 external account binding key issued by the CA.
         package var keyFile: String
+
+        package init(keyID: String, keyFile: String) {
+            self.keyID = keyID
+            self.keyFile = keyFile
+        }
     }
 
     /// DNS-01 challenge settings: how the challenge's TXT records are created and removed.
@@ -68,7 +81,12 @@ package struct ACMESettings: Sendable, Equatable {
         /// How long to wait for a challenge's TXT record to reach all name servers.
         ///
         /// Default 30 s.
-        package var propagationDelay = Duration.seconds(30)
+        package var propagationDelay: Duration
+
+        package init(provider: Provider, propagationDelay: Duration = .seconds(30)) {
+            self.provider = provider
+            self.propagationDelay = propagationDelay
+        }
 
         /// The mechanism that creates and removes TXT records.
         package enum Provider: Sendable, Equatable {
@@ -85,6 +103,12 @@ package struct ACMESettings: Sendable, Equatable {
             package var tsigKeyName: String
             /// The path of the file with the base64-encoded HMAC-SHA256 TSIG key.
             package var tsigKeyFile: String
+
+            package init(address: Endpoint, tsigKeyName: String, tsigKeyFile: String) {
+                self.address = address
+                self.tsigKeyName = tsigKeyName
+                self.tsigKeyFile = tsigKeyFile
+            }
         }
     }
 }

@@ -43,13 +43,20 @@ extension Route {
         /// `users_file`: an `htpasswd` file; nil if the users are listed in ``passwordHashesByUser``.
         package var usersFile: String?
         /// `users`: password hashes by user name.
-        package var passwordHashesByUser: [String: String] = [:]
+        package var passwordHashesByUser: [String: String]
         /// The realm shown in the browser's password prompt.
         ///
         /// Default `Restricted`.
         package var realm = "Restricted"
         /// The header that passes the user name to the backend, if any.
         package var userHeader: String?
+
+        package init(usersFile: String? = nil, passwordHashesByUser: [String: String] = [:], userHeader: String? = nil)
+        {
+            self.usersFile = usersFile
+            self.passwordHashesByUser = passwordHashesByUser
+            self.userHeader = userHeader
+        }
     }
 
     /// The `forward_auth` settings of a route or listener: an external service authorizes each request.
@@ -81,6 +88,13 @@ extension Route {
         /// They come only from Traefik middlewares that precede `forwardauth`.
         package var precedingChanges: RequestChangesBeforeForwardAuth?
 
+        package init(poolIndex: Int, path: String, copiedResponseHeaders: [String], loginURL: String? = nil) {
+            self.poolIndex = poolIndex
+            self.path = path
+            self.copiedResponseHeaders = copiedResponseHeaders
+            self.loginURL = loginURL
+        }
+
         /// `login_for`: which clients are redirected to the login page.
         package enum LoginAudience: String, Sendable, CaseIterable {
             /// Only clients that request an HTML page are redirected to the login page.
@@ -102,7 +116,7 @@ extension Route {
         /// The accepted `aud` claims, of which a token needs one; empty accepts only tokens without an audience.
         package var audiences: [String]
         /// `any_audience`: whether `aud` is ignored.
-        package var acceptsAnyAudience: Bool = false
+        package var acceptsAnyAudience: Bool
         /// The allowed clock skew between the issuer and this node.
         ///
         /// Default 1 min, as in Envoy.
@@ -115,6 +129,26 @@ extension Route {
         package var claimHeaders: [HeaderLine]
         /// The `allow` rules that the route inherits from its listener, for the tokens of that issuer only.
         package var inheritedPolicy: OIDC.Policy?
+
+        package init(
+            jwksLocation: JWKSLocation,
+            issuers: [String],
+            audiences: [String],
+            acceptsAnyAudience: Bool = false,
+            leeway: Duration,
+            tokenCookie: String? = nil,
+            tokenQueryParameter: String? = nil,
+            claimHeaders: [HeaderLine]
+        ) {
+            self.jwksLocation = jwksLocation
+            self.issuers = issuers
+            self.audiences = audiences
+            self.acceptsAnyAudience = acceptsAnyAudience
+            self.leeway = leeway
+            self.tokenCookie = tokenCookie
+            self.tokenQueryParameter = tokenQueryParameter
+            self.claimHeaders = claimHeaders
+        }
     }
 
     package enum JWKSLocation: Sendable, Equatable {
@@ -129,15 +163,31 @@ extension Route {
         /// Allowed origins, where one `*` may match part of the host or a port; nil allows all.
         package var allowedOrigins: [String]?
         /// The HTTP methods that cross-origin requests may use; empty allows all.
-        package var allowedMethods: [String] = []
+        package var allowedMethods: [String]
         /// The request headers that cross-origin requests may use; empty allows all.
-        package var allowedHeaders: [String] = []
+        package var allowedHeaders: [String]
         /// Response headers exposed to scripts, besides the CORS-safelisted ones.
-        package var exposedHeaders: [String] = []
+        package var exposedHeaders: [String]
         /// Whether cross-origin requests may include credentials (`Access-Control-Allow-Credentials`).
-        package var allowsCredentials = false
+        package var allowsCredentials: Bool
         /// How long a browser may cache a preflight response; nil uses the browser's default.
         package var maxAge: Duration?
+
+        package init(
+            allowedOrigins: [String]? = nil,
+            allowedMethods: [String] = [],
+            allowedHeaders: [String] = [],
+            exposedHeaders: [String] = [],
+            allowsCredentials: Bool = false,
+            maxAge: Duration? = nil
+        ) {
+            self.allowedOrigins = allowedOrigins
+            self.allowedMethods = allowedMethods
+            self.allowedHeaders = allowedHeaders
+            self.exposedHeaders = exposedHeaders
+            self.allowsCredentials = allowsCredentials
+            self.maxAge = maxAge
+        }
     }
 }
 

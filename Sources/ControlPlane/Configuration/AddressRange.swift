@@ -6,14 +6,14 @@ package enum AddressRange: Sendable, Hashable {
     case unix
 
     /// Whether the range is the whole of IPv4 or IPv6.
-    var isWholeFamily: Bool {
+    package var isWholeFamily: Bool {
         span.map { $0.addresses == 0...($0.isIPv4 ? UInt128(UInt32.max) : .max) } ?? false
     }
 
     /// The range's addresses as numbers; nil for Unix sockets.
     ///
     /// An IPv4-mapped network counts as IPv4.
-    var span: (isIPv4: Bool, addresses: ClosedRange<UInt128>)? {
+    package var span: (isIPv4: Bool, addresses: ClosedRange<UInt128>)? {
         guard case .network(let bytes, let prefix) = self else { return nil }
         let number: UInt128 = bytes.reduce(0) { $0 << 8 | UInt128($1) }
         let isMapped: Bool = number >> 32 == 0xFFFF

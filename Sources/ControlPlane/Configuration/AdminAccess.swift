@@ -1,4 +1,4 @@
-import Base
+package import Base
 
 extension Configuration {
     /// The admin API's access control settings and additional listening addresses.
@@ -47,16 +47,5 @@ extension Configuration {
             endpoint in
             if case .ip(_, let port) = endpoint, port > 0 { 65_536 - port } else { nil }
         }.min()
-    }
-}
-
-extension Endpoint {
-    /// Whether the endpoint is reachable only from this host.
-    package var isLocalOnly: Bool {
-        switch self {
-        case .unix: true
-        case .host(let name, _): name.lowercased() == "localhost"
-        case .ip(let text, _): ScopedIPAddress(text)?.address.isLoopback == true
-        }
     }
 }

@@ -1,3 +1,5 @@
+package import Base
+
 /// A backend from an external list, such as a file or URL.
 ///
 /// Unset values are inherited from the `backends` entry that references the list.

@@ -11,7 +11,7 @@ package struct BanRule: Sendable, Equatable {
     /// Default 10, or 1 if only ``offendingPathPrefixes`` are counted.
     package var offenseThreshold = 10
     /// `within`: the period over which offenses are counted, 1 s to 24 h.
-    package var window = Duration.seconds(600)
+    package var window: Duration
     /// `for`: how long the first ban lasts; each further one lasts twice as long as the one before.
     package var initialBanDuration = Duration.seconds(600)
     /// `max`: the maximum ban duration.
@@ -22,6 +22,10 @@ package struct BanRule: Sendable, Equatable {
     package var exemptAddresses: [AddressRange] = []
     /// Blocklists of addresses that the listener rejects.
     package var blocklists: [IPBlocklistSource] = []
+
+    package init(window: Duration = .seconds(600)) {
+        self.window = window
+    }
 
     package enum Offense: String, Sendable, CaseIterable {
         /// Counts requests that were rejected by a limit, by a route or as malformed.
@@ -52,6 +56,9 @@ package enum IPBlocklistSource: Sendable, Equatable {
 
     /// The blocklist's name in logs and reports.
     package var name: String { if case .url(let list) = self { list.displayName } else { location } }
+
+    /// The maximum size of a blocklist in bytes.
+    package static let maxListBytes = 64 << 20
 }
 
 extension Configuration {

@@ -10,7 +10,13 @@ package struct ClientConcurrencyLimit: Sendable, Equatable {
     /// The key that identifies a client.
     ///
     /// Default `client_ip`.
-    package var clientKey = Pool.HashKey.clientIP
+    package var clientKey: Pool.HashKey
     /// Exempt clients, such as the health checks of a layer 4 load balancer.
-    package var exemptAddresses: [AddressRange] = []
+    package var exemptAddresses: [AddressRange]
+
+    package init(maxConnections: Int, clientKey: Pool.HashKey = .clientIP, exemptAddresses: [AddressRange] = []) {
+        self.maxConnections = maxConnections
+        self.clientKey = clientKey
+        self.exemptAddresses = exemptAddresses
+    }
 }

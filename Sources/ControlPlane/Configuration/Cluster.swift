@@ -1,3 +1,5 @@
+package import Base
+
 extension Configuration {
     /// The `cluster` section: member discovery and gossip settings; absent for a single node.
     package struct Cluster: Sendable, Equatable {

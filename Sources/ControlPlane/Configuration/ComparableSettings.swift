@@ -25,7 +25,11 @@ package struct ComparableSettings: Sendable, Equatable {
     }
 
     /// The entries in a canonical order, each after its parent.
-    package var entries: [Entry] = []
+    package var entries: [Entry]
+
+    package init(entries: [Entry] = []) {
+        self.entries = entries
+    }
 
     /// Always true: the entries only restate a configuration, and must not decide whether two of them are equal.
     package static func == (_: Self, _: Self) -> Bool { true }

@@ -3,12 +3,12 @@ package import Base
 /// The complete, validated configuration of one node.
 ///
 /// Callers can rely on every rule of `apus.yaml` (ranges, references between sections, unique names) without checking
-/// again. Only ``Configuration/load(yaml:file:checkRegex:)`` creates one.
+/// again. The module `ConfigurationReader` creates and validates it.
 package struct Configuration: Sendable, Equatable {
     /// The node's name, zone and thread count.
     package var node: NodeSettings
     /// Member discovery and gossip settings; nil for a single node, whose file has no `cluster` section.
-    package var cluster: Cluster?
+    @Boxed package var cluster: Cluster?
     /// The listeners in file order; empty only while the node waits for its first configuration rollout from the cluster.
     ///
     /// Addresses are unique, except those with port 0.
@@ -16,38 +16,76 @@ package struct Configuration: Sendable, Equatable {
     /// The pools of the configuration file in order, followed by those from Docker and Kubernetes.
     package var pools: ChunkedList<Pool>
     /// The health endpoint for a layer 4 load balancer; nil without a `health` section.
-    package var healthEndpoint: Health?
+    @Boxed package var healthEndpoint: Health?
     /// The admin API address; nil with `admin: off`.
     ///
     /// Default `127.0.0.1:9901`: local only, since without a token anyone can read its reports.
     package var adminAddress: Endpoint?
     /// Who may use the admin API.
-    package var adminAccess = AdminAccess()
+    package var adminAccess: AdminAccess
     /// An extra address that serves only `/metrics`, which the admin API also serves; none by default.
     package var metricsAddress: Endpoint?
     /// The timing of a graceful shutdown.
     package var drain: Drain
     package var log: Log
     /// ACME settings; nil, the default, if no certificates are ordered.
-    package var acme: ACMESettings?
+    @Boxed package var acme: ACMESettings?
     /// DNS settings for backend names.
-    package var resolver = ResolverSettings()
+    package var resolver: ResolverSettings
     /// Trace export settings; nil, the default, disables export.
-    package var tracing: TracingSettings?
+    @Boxed package var tracing: TracingSettings?
     /// The Docker engine whose containers add pools and routes; none by default.
-    package var docker: DockerSourceSettings?
+    @Boxed package var docker: DockerSourceSettings?
     /// The API server whose Ingresses add pools, routes and certificates; nil for none.
-    package var kubernetes: KubernetesSourceSettings?
+    @Boxed package var kubernetes: KubernetesSourceSettings?
     /// The `maps` section: lookup tables like nginx's `map`, in file order; none by default.
-    package var maps: [VariableMapDefinition] = []
+    package var maps: [VariableMapDefinition]
     /// Settings for receiving configuration from cluster-wide rollouts; nil, the default, disables them on this host.
-    package var rollouts: Rollouts?
+    @Boxed package var rollouts: Rollouts?
     /// The values from environment variables and files that diagnostics must hide.
     package var secrets: Secrets = Secrets()
     /// The settings that now reject traffic which the previous release served; listed only during an upgrade.
     package var upgradeSteps: [ConfigurationError] = []
     /// The settings that are compared between members.
     package var comparableSettings: ComparableSettings = ComparableSettings()
+
+    package init(
+        node: NodeSettings,
+        cluster: Cluster?,
+        listeners: [Listener],
+        pools: ChunkedList<Pool>,
+        healthEndpoint: Health?,
+        adminAddress: Endpoint?,
+        adminAccess: AdminAccess,
+        metricsAddress: Endpoint?,
+        drain: Drain,
+        log: Log,
+        acme: ACMESettings?,
+        resolver: ResolverSettings,
+        tracing: TracingSettings?,
+        docker: DockerSourceSettings?,
+        kubernetes: KubernetesSourceSettings?,
+        maps: [VariableMapDefinition],
+        rollouts: Rollouts?
+    ) {
+        self.node = node
+        self.cluster = cluster
+        self.listeners = listeners
+        self.pools = pools
+        self.healthEndpoint = healthEndpoint
+        self.adminAddress = adminAddress
+        self.adminAccess = adminAccess
+        self.metricsAddress = metricsAddress
+        self.drain = drain
+        self.log = log
+        self.acme = acme
+        self.resolver = resolver
+        self.tracing = tracing
+        self.docker = docker
+        self.kubernetes = kubernetes
+        self.maps = maps
+        self.rollouts = rollouts
+    }
 
     /// The pools of the configuration file; only these may reference files and URLs or serve TCP and UDP listeners.
     package var staticPools: [Pool] { Array(pools.prefix { $0.origin == nil }) }
@@ -83,7 +121,7 @@ package struct Configuration: Sendable, Equatable {
         /// Default `/var/lib/apus`, unless that belongs to another user or configuration file.
         package var stateDirectory: String
         /// Whether the file names no state directory, and none has been chosen for it yet.
-        package var isStateDirectoryDefault: Bool = false
+        package var isStateDirectoryDefault: Bool
         /// The maximum number of client connections, 1 to 10,000,000; further ones get 503.
         ///
         /// Nil (`auto`), the default, is half the open file limit, since each may need a backend connection.
@@ -100,6 +138,22 @@ package struct Configuration: Sendable, Equatable {
         ///
         /// Nil (`auto`), the default, is an eighth of the memory limit, and at most 256 MiB.
         package var cacheMemory: Int?
+
+        package init(
+            name: String?,
+            host: String? = nil,
+            zone: String? = nil,
+            threadCount: Int?,
+            stateDirectory: String,
+            isStateDirectoryDefault: Bool = false
+        ) {
+            self.name = name
+            self.host = host
+            self.zone = zone
+            self.threadCount = threadCount
+            self.stateDirectory = stateDirectory
+            self.isStateDirectoryDefault = isStateDirectoryDefault
+        }
     }
 
     /// The `drain` section: the timing of a graceful shutdown.
@@ -112,6 +166,11 @@ package struct Configuration: Sendable, Equatable {
         ///
         /// Default 30 s, the same as the backend response timeout.
         package var deadline: Duration
+
+        package init(noticePeriod: Duration, deadline: Duration) {
+            self.noticePeriod = noticePeriod
+            self.deadline = deadline
+        }
     }
 
     package struct Log: Sendable, Equatable {
@@ -130,7 +189,7 @@ package struct Configuration: Sendable, Equatable {
         /// `mask_client`: whether the access log has only the client's /24 or /48 network; false by default.
         package var masksClient = false
         /// A syslog destination for the node's log, in addition to standard error; none by default.
-        package var syslog: Syslog?
+        @Boxed package var syslog: Syslog?
         /// The maximum size of an access log line or syslog message, 1 KiB to 1 MiB.
         ///
         /// Nil, the default, uses a size that most receivers accept.
@@ -155,16 +214,9 @@ package struct Configuration: Sendable, Equatable {
             case template(Template)
         }
     }
-}
 
-/// An address that something listens on or connects to.
-package enum Endpoint: Sendable, Hashable {
-    /// A literal IPv4 or IPv6 address (without brackets) and a port, 0 to 65535; 0 lets the kernel choose.
-    case ip(String, port: Int)
-    /// A host name, resolved when the node starts; allowed only for backends and cluster seeds.
-    case host(String, port: Int)
-    /// The absolute path of a Unix domain socket, written `unix:/path`.
-    case unix(String)
+    /// The default size limit of a backend list in bytes, which fits about ten thousand backends.
+    package static let maxBackendListBytes = 1 << 20
 }
 
 /// The position of a value in a configuration file; line and column are 1-based.

@@ -9,7 +9,15 @@ package struct ConfigurationError: Error, Sendable, Equatable, CustomStringConve
     /// One line that states the problem and how to fix it.
     package var message: String
     /// Whether this is only a warning, so that the configuration can still be used.
-    package var isWarning = false
+    package var isWarning: Bool
+
+    package init(file: String, location: SourceLocation, keyPath: String, message: String, isWarning: Bool = false) {
+        self.file = file
+        self.location = location
+        self.keyPath = keyPath
+        self.message = message
+        self.isWarning = isWarning
+    }
 
     /// The error on one line, as `FILE:LINE:COLUMN: error: PATH: MESSAGE`; a warning has `warning` instead of `error`.
     package var description: String {
@@ -24,6 +32,10 @@ package struct ConfigurationErrors: Error, Sendable, Equatable, CustomStringConv
     ///
     /// Their number is limited by the size of the file.
     package var errors: [ConfigurationError]
+
+    package init(errors: [ConfigurationError]) {
+        self.errors = errors
+    }
 
     /// One error per line, without a trailing newline.
     package var description: String {

@@ -1,5 +1,7 @@
 // The default values of all settings. The reason for each is documented on the setting's property.
 
+package import Base
+
 extension Configuration {
     /// The default admin API address; local only, since no token is required.
     package static let defaultAdminAddress = Endpoint.ip("127.0.0.1", port: 9901)
@@ -17,7 +19,7 @@ extension Configuration.NodeSettings {
 
 extension Configuration.Cluster {
     /// The cluster defaults; `insecure` is a placeholder, because the file must choose the security mode.
-    static let defaults = Self(
+    package static let defaults = Self(
         name: "apus",
         address: .ip("0.0.0.0", port: 7946),
         seedAddresses: [],

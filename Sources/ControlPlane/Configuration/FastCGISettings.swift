@@ -2,15 +2,17 @@ package import FastCGI
 
 /// The `fastcgi` section of a pool or route; nil stands for a key that is not set.
 package struct FastCGISettings: Sendable, Equatable {
-    var root: String?
-    var resolvesRoot: Bool?
-    var prefix: String?
-    var scripts: [ScriptPattern]?
-    var allowsPathInfo: Bool?
+    package var root: String?
+    package var resolvesRoot: Bool?
+    package var prefix: String?
+    package var scripts: [ScriptPattern]?
+    package var allowsPathInfo: Bool?
     /// The inner nil means `off`.
-    var fallback: String??
-    var fallbackGetsPath: Bool?
-    var params: [FastCGIApplication.Variable] = []
+    package var fallback: String??
+    package var fallbackGetsPath: Bool?
+    package var params: [FastCGIApplication.Variable] = []
+
+    package init() {}
 
     /// Returns the application with these keys changed; `params` are merged by name.
     package func applied(to base: FastCGIApplication) -> FastCGIApplication {

@@ -1,3 +1,4 @@
+package import Base
 package import FastCGI
 
 /// The `health_check` of a pool; settings mean the same as in Envoy.
@@ -24,7 +25,7 @@ package struct HealthCheck: Sendable, Equatable {
     /// Default 3.
     package var unhealthyThreshold: Int
     /// The TLS settings that only checks use.
-    package var tls: Pool.TLS?
+    @Boxed package var tls: Pool.TLS?
     /// Whether the check has no `tls` key, so that the pool's settings apply on the backend's traffic port.
     package var inheritsTLS: Bool = true
 
@@ -105,5 +106,36 @@ package struct HealthCheck: Sendable, Equatable {
         case bytes([UInt8])
         /// A PCRE2 regex to search for in the response.
         case regex(String)
+    }
+}
+
+extension Endpoint {
+    /// The endpoint that health checks of this backend address connect to.
+    package func redirected(to target: HealthCheck.Target?) -> Endpoint {
+        switch (self, target) {
+        case (_, .address(let address)?): address
+        case (.ip(let host, _), .port(let port)?): .ip(host, port: port)
+        case (.host(let name, _), .port(let port)?): .host(name, port: port)
+        default: self
+        }
+    }
+}
+
+extension HealthCheck.Request {
+    /// Returns the FastCGI part of the check, or nil if it is sent as HTTP.
+    ///
+    /// An `http` check on another port goes to a separate server.
+    package func fastCGIRequest(isTrafficPort: Bool) -> FastCGIRequest? {
+        guard let application = self.fastCGI, isTrafficPort || self.namesScript else { return nil }
+        let path: String = String(self.path.prefix { $0 != "?" })
+        guard let script = self.namesScript ? Script(name: Array(path.utf8)) : application.rule.script(for: path)
+        else { return nil }
+        let target: String = self.namesScript ? self.path : application.prefix + self.path
+        var request: FastCGIRequest = FastCGIRequest(script, of: application, target: Array(target.utf8))
+        // php-fpm compares this name with its `ping.path`.
+        if self.namesScript { request.scriptName = script.name }
+        // RFC 3875 requires a client address, and applications such as MediaWiki fail without one.
+        (request.clientAddress, request.serverAddress) = ("127.0.0.1", "127.0.0.1")
+        return request
     }
 }

@@ -8,7 +8,7 @@ extension Listener {
         case other(String)
 
         /// Classifies a lowercase header name.
-        init(_ name: String) {
+        package init(_ name: String) {
             self =
                 switch name {
                 case "x-forwarded-for": .addresses
@@ -21,17 +21,6 @@ extension Listener {
                 case "forwarded": .forwarded
                 default: .other(name)
                 }
-        }
-
-        static func readList(_ list: ConfigurationValue) -> [Self] {
-            list.list(of: "header names", limit: 64).compactMap { field in
-                guard let name = field.headerName(except: [], remedy: "") else { return nil }
-                let usual: String = Listener.normalizedHeaderName(name)
-                if usual != name, usual.hasPrefix("x-forwarded-") || usual == "x-real-ip" {
-                    field.reportError("Apus always removes this spelling; make the proxy send \(usual), and list that")
-                }
-                return Self(name)
-            }
         }
     }
 

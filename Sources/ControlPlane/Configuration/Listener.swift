@@ -1,3 +1,5 @@
+package import Base
+
 /// An entry of `listeners`: an address and how its traffic is handled.
 package struct Listener: Sendable, Equatable {
     /// The listener's key in `listeners`.
@@ -32,7 +34,7 @@ package struct Listener: Sendable, Equatable {
     package var anyPeerHeaders: [TrustedHeader] = []
     /// The clients whose `PURGE` requests purge the cache (`purge_from`); if empty, the default, `PURGE` is forwarded.
     package var purgeClients: [AddressRange] = []
-    package var clientIPHeader: ClientIPHeader?
+    @Boxed package var clientIPHeader: ClientIPHeader?
     /// The addresses that send requests for other clients.
     package var downstreamProxies: [AddressRange] { trustedProxies + addressSenders }
     /// The downstream proxies that no ban applies to, even if another proxy reports one of them as its client.
@@ -43,7 +45,7 @@ package struct Listener: Sendable, Equatable {
     /// None by default, because backends such as nginx do not compress responses to requests with Via.
     package var viaPseudonym: String?
     /// TLS settings; nil, the default, for plaintext.
-    package var tls: TLS?
+    @Boxed package var tls: TLS?
     /// Whether HTTP/2 is enabled, negotiated by ALPN or with prior knowledge on plaintext.
     ///
     /// Default true.
@@ -53,7 +55,7 @@ package struct Listener: Sendable, Equatable {
     /// The listener-wide rate limits; none by default.
     package var rateLimits: [RateLimit] = []
     /// The per-client concurrency limit; unlimited by default.
-    package var clientLimit: ClientConcurrencyLimit?
+    @Boxed package var clientLimit: ClientConcurrencyLimit?
     /// `ban`: ban rules and blocklists.
     package var banRules: [BanRule] = []
     /// The maximum number of client connections, 1 to 10,000,000; further ones wait in the accept queue.
@@ -72,7 +74,7 @@ package struct Listener: Sendable, Equatable {
     /// Default `websocket`: applications expect it to work, and other backends just ignore the upgrade.
     package var allowedUpgradeProtocols = ["websocket"]
     /// The default CORS policy, also applied if no route matches; nil leaves CORS to the backends.
-    package var cors: Route.CORS?
+    @Boxed package var cors: Route.CORS?
     /// The default response settings, inherited by the listener's routes.
     package var responseSettings = ResponseSettings()
     /// The routes of a `protocol: tcp` listener, in file order; nil on other listeners, which use ``routes``.
@@ -80,13 +82,32 @@ package struct Listener: Sendable, Equatable {
     /// Limits on the sessions of a listener with `protocol: udp`; nil on all others.
     package var udpSessionLimits: Sessions?
     /// The trace sampling settings; nil if tracing is off.
-    package var traceSampling: TracingSettings.Sampling?
+    @Boxed package var traceSampling: TracingSettings.Sampling?
     /// Whether the listener serves ACME HTTP-01 challenges ahead of its routes.
     ///
     /// True for plaintext HTTP listeners if the file has a `certificates` section.
     package var servesACMEChallenges = false
     /// The authentication, CORS and request ID settings that all routes inherit, including those from Docker and Kubernetes.
-    var access = AccessSettings()
+    package var access = AccessSettings()
+
+    package init(
+        name: String,
+        systemdSocketName: String? = nil,
+        address: Endpoint? = nil,
+        routes: [Route],
+        limits: Limits,
+        timeouts: Timeouts,
+        tls: TLS? = nil
+    ) {
+        self.name = name
+        self.systemdSocketName = systemdSocketName
+        self.address = address
+        self.routes = routes
+        self.limits = limits
+        self.timeouts = timeouts
+        self.tls = tls
+    }
+
     /// Whether routes inherit an authentication method.
     package var authenticatesRequests: Bool { access.authentication != nil }
 
@@ -96,6 +117,11 @@ package struct Listener: Sendable, Equatable {
         package var name: String
         /// `from`: the addresses of the CDN.
         package var senders: [AddressRange]
+
+        package init(name: String, senders: [AddressRange]) {
+            self.name = name
+            self.senders = senders
+        }
     }
 
     /// Limits on client requests.
@@ -115,15 +141,33 @@ package struct Listener: Sendable, Equatable {
         /// The maximum number of concurrent streams per HTTP/2 connection, 1 to 10,000.
         ///
         /// Default 128, as in nginx.
-        package var maxConcurrentStreams = 128
+        package var maxConcurrentStreams: Int
         /// The minimum average rate, in bytes per second, at which a client must send a body and read a response.
         ///
         /// Default 0 (none), since some clients stream data as they produce it.
-        package var minBytesPerSecond = 0
+        package var minBytesPerSecond: Int
         /// The age at which a connection is closed gracefully; unlimited by default.
         package var maxConnectionAge: Duration?
         /// The number of requests after which a connection is closed gracefully; unlimited by default.
         package var requestsPerConnection: Int?
+
+        package init(
+            maxHeadBytes: Int,
+            maxHeaderCount: Int,
+            maxBodyBytes: Int?,
+            maxConcurrentStreams: Int = 128,
+            minBytesPerSecond: Int = 0,
+            maxConnectionAge: Duration? = nil,
+            requestsPerConnection: Int? = nil
+        ) {
+            self.maxHeadBytes = maxHeadBytes
+            self.maxHeaderCount = maxHeaderCount
+            self.maxBodyBytes = maxBodyBytes
+            self.maxConcurrentStreams = maxConcurrentStreams
+            self.minBytesPerSecond = minBytesPerSecond
+            self.maxConnectionAge = maxConnectionAge
+            self.requestsPerConnection = requestsPerConnection
+        }
 
         /// The highest value of ``requestsPerConnection``.
         package static let maxRequestsPerConnection = 1_000_000_000
@@ -147,5 +191,10 @@ package struct Listener: Sendable, Equatable {
         package var idle: Duration
         /// `idle: off`, which only TCP listeners support: whether a connection may stay idle for longer than ``idle``.
         package var isIdleUnlimited = false
+    }
+
+    /// Whether the listener uses ACME, even if it has no hosts yet.
+    package var usesACME: Bool {
+        tls.map { $0.usesACMEForRouteHosts || $0.ordersOnDemand || !$0.acmeNames.isEmpty } ?? false
     }
 }

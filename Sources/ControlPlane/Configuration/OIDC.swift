@@ -1,3 +1,5 @@
+package import Base
+
 extension Route {
     /// The `openid` settings of a route or listener: login with an OpenID Connect provider.
     package struct OIDC: Sendable, Equatable {
@@ -11,7 +13,11 @@ extension Route {
         /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine] = []
         /// The `jwt` settings that let API clients present a token instead of logging in, if any.
-        package var jwt: JWTAuth?
+        @Boxed package var jwt: JWTAuth?
+
+        package init(client: Client) {
+            self.client = client
+        }
 
         package var policy: Policy {
             Policy(
@@ -52,15 +58,30 @@ extension Route {
             package var sessionLifetime = Duration.seconds(12 * 3_600)
             /// `post_logout_url`: where the provider redirects after logout; nil for its own page.
             package var postLogoutURL: String?
+
+            package init(issuer: String, id: String) {
+                self.issuer = issuer
+                self.id = id
+            }
         }
 
         /// An `allow` rule: a user must satisfy every nonempty list by matching one of its values.
         package struct AllowRule: Sendable, Equatable {
-            package var groups: [String] = []
+            package var groups: [String]
             /// Lowercase domains of verified email addresses.
-            package var emailDomains: [String] = []
+            package var emailDomains: [String]
             package var emails: [String] = []
-            package var allowedValuesByClaim: [String: [String]] = [:]
+            package var allowedValuesByClaim: [String: [String]]
+
+            package init(
+                groups: [String] = [],
+                emailDomains: [String] = [],
+                allowedValuesByClaim: [String: [String]] = [:]
+            ) {
+                self.groups = groups
+                self.emailDomains = emailDomains
+                self.allowedValuesByClaim = allowedValuesByClaim
+            }
         }
     }
 
@@ -74,7 +95,7 @@ extension Listener {
 
 extension Route.Host {
     /// Whether some host name matches both patterns.
-    func overlaps(_ other: Self) -> Bool {
+    package func overlaps(_ other: Self) -> Bool {
         switch (self, other) {
         case (.exact, .exact): self == other
         case (.exact(let name), .wildcard(let suffix)), (.wildcard(let suffix), .exact(let name)):

@@ -10,7 +10,7 @@ package struct Pool: Sendable, Equatable {
     /// The uniquely named backends in file order; empty only if all come from ``backendSources``.
     ///
     /// After parsing, a host name entry stands for all its addresses; the data plane gets one backend per address.
-    package var backends: [Backend] = []
+    package var backends: [Backend]
     /// The container or Kubernetes object that defines the pool, such as `container shop-web-1`; nil for a static pool.
     package var origin: String?
     /// The namespace of the Kubernetes object that defines the pool, if any.
@@ -26,7 +26,13 @@ package struct Pool: Sendable, Equatable {
     package var awaitsBackendList: Bool = false
     /// The pool's load balancing, health check and connection settings, also accessible as dynamic members.
     @usableFromInline
-    package var options: CopyOnWrite<Options> = Options.defaults
+    package var options: CopyOnWrite<Options>
+
+    package init(name: String, backends: [Backend] = [], options: CopyOnWrite<Options> = Options.defaults) {
+        self.name = name
+        self.backends = backends
+        self.options = options
+    }
 
     @inlinable
     @inline(__always)
@@ -39,15 +45,15 @@ package struct Pool: Sendable, Equatable {
     /// A pool's load balancing, health check and connection settings.
     @usableFromInline
     package struct Options: Sendable, Equatable {
-        static let defaults = CopyOnWrite(Self())
+        package static let defaults = CopyOnWrite(Self())
 
         /// The load balancing algorithm.
         ///
         /// Default `round_robin`, as in nginx, HAProxy and Envoy.
-        package var algorithm = Algorithm.roundRobin
+        package var algorithm: Algorithm
         /// The request attribute that `consistent_hash` and `maglev` hash; default `client_ip`, which every request
         /// has.
-        package var hashKey = HashKey.clientIP
+        package var hashKey: HashKey
         /// The request attributes to hash, in order of preference; used instead of ``hashKey`` if `hash_key` is a list or a body field.
         ///
         /// A request that has none of them goes to the least loaded backend.
@@ -64,14 +70,14 @@ package struct Pool: Sendable, Equatable {
         /// The number of idle connections pooled per event loop and backend; 0 disables keep-alive.
         ///
         /// Default 32, as nginx's documentation suggests; enough for a few thousand requests per second at 10 ms each.
-        package var maxIdleConnections = 32
-        package var timeouts = Timeouts.defaults
+        package var maxIdleConnections: Int
+        package var timeouts: Timeouts
         /// Limits for the queue in which requests wait while every usable backend is at `max_connections`.
-        package var queue = Queue.defaults
+        package var queue: Queue
         /// Whether the node is ready only while this pool has a usable backend.
         ///
         /// Default false, so that one failed pool does not take the node out of service for all other pools.
-        package var isRequiredForReadiness = false
+        package var isRequiredForReadiness: Bool
         /// The ramp-up for a backend that comes up; nil, the default, gives it its full share at once.
         ///
         /// Most backends are warm once healthy, and a ramp shifts load to the others.
@@ -131,6 +137,30 @@ package struct Pool: Sendable, Equatable {
         package var isStrict: Bool = false
         /// The settings for using one backend on all nodes; nil, the default, balances over the backends.
         package var singleActive: SingleActive?
+
+        package init(
+            algorithm: Algorithm = .roundRobin,
+            hashKey: HashKey = .clientIP,
+            healthCheck: HealthCheck? = nil,
+            passiveHealth: PassiveHealth? = .defaults,
+            maxIdleConnections: Int = 32,
+            timeouts: Timeouts = .defaults,
+            queue: Queue = .defaults,
+            isRequiredForReadiness: Bool = false,
+            slowStart: SlowStart? = nil,
+            panicThresholdPercent: Int? = nil
+        ) {
+            self.algorithm = algorithm
+            self.hashKey = hashKey
+            self.healthCheck = healthCheck
+            self.passiveHealth = passiveHealth
+            self.maxIdleConnections = maxIdleConnections
+            self.timeouts = timeouts
+            self.queue = queue
+            self.isRequiredForReadiness = isRequiredForReadiness
+            self.slowStart = slowStart
+            self.panicThresholdPercent = panicThresholdPercent
+        }
     }
 
     /// The `single_active` of a pool.
@@ -139,8 +169,14 @@ package struct Pool: Sendable, Equatable {
         package var failsBack: Bool
         /// The number of hosts that must confirm the choice before a node forwards; nil by default and for `off`.
         package var quorum: Int?
-        var isQuorumOff: Bool = false
-        var isUsedByTCPListener: Bool = false
+        var isQuorumOff: Bool
+        package var isUsedByTCPListener: Bool = false
+
+        package init(failsBack: Bool, quorum: Int? = nil, isQuorumOff: Bool = false) {
+            self.failsBack = failsBack
+            self.quorum = quorum
+            self.isQuorumOff = isQuorumOff
+        }
 
         /// Whether a node forwards only while enough hosts or servers respond to it.
         package var usesWitnesses: Bool { quorum == nil && !isQuorumOff && isUsedByTCPListener }
@@ -227,6 +263,11 @@ package struct Pool: Sendable, Equatable {
         /// The default settings for backends from the external list; the name and address are placeholders.
         package var backendDefaults: Backend
 
+        package init(kind: Kind, backendDefaults: Backend) {
+            self.kind = kind
+            self.backendDefaults = backendDefaults
+        }
+
         package enum Kind: Sendable, Equatable {
             /// Backends discovered from the DNS SRV records of this name.
             case srvRecords(String)
@@ -234,6 +275,15 @@ package struct Pool: Sendable, Equatable {
             indirect case url(RemoteList)
             /// A named backend list that the pool's dynamic source, such as Kubernetes, keeps up to date.
             case supplied(String)
+
+            /// The SRV records' name, the file's path, or the URL.
+            package var location: String {
+                switch self {
+                case .srvRecords(let name), .supplied(let name): name
+                case .file(let path): path
+                case .url(let list): list.url
+                }
+            }
         }
     }
 
@@ -243,6 +293,8 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default 30 s: caches and JIT compilers are warm by then.
         package var window: Duration
+
+        package init(window: Duration) { self.window = window }
     }
 
     /// Backend timeouts.

@@ -14,5 +14,11 @@ extension Pool {
         package var elementFilter: [String: String]
         /// The maximum number of bytes at the start of the request body to search for the hash key.
         package var maxScannedBodyBytes: Int
+
+        package init(pointerTokens: [String], elementFilter: [String: String], maxScannedBodyBytes: Int) {
+            self.pointerTokens = pointerTokens
+            self.elementFilter = elementFilter
+            self.maxScannedBodyBytes = maxScannedBodyBytes
+        }
     }
 }

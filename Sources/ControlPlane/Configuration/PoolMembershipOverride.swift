@@ -1,3 +1,5 @@
+package import Base
+
 /// A pool membership override, made with `apus backend add` or `remove`.
 ///
 /// It applies on every node and takes precedence over the configuration file, DNS and backend lists.

@@ -17,9 +17,27 @@ package struct RateLimit: Sendable, Equatable {
     /// The request attribute that selects a token bucket; nil, the default, uses one bucket for all requests.
     package var bucketKey: Pool.HashKey?
     /// Exempt clients, such as the health checks of a layer 4 load balancer.
-    package var exemptAddresses: [AddressRange] = []
+    package var exemptAddresses: [AddressRange]
     /// The name under which routes and listeners share the buckets; nil, the default, shares none.
     package var name: String?
     /// How long a request within the burst may wait for the rate to allow it; nil, the default, forwards it at once.
     package var maxDelay: Duration?
+
+    package init(
+        requestsPerPeriod: Int,
+        period: Duration,
+        burst: Int,
+        bucketKey: Pool.HashKey?,
+        exemptAddresses: [AddressRange] = [],
+        name: String? = nil,
+        maxDelay: Duration? = nil
+    ) {
+        self.requestsPerPeriod = requestsPerPeriod
+        self.period = period
+        self.burst = burst
+        self.bucketKey = bucketKey
+        self.exemptAddresses = exemptAddresses
+        self.name = name
+        self.maxDelay = maxDelay
+    }
 }

@@ -42,7 +42,7 @@ package enum ReferencedFile: Sendable, Hashable {
     case map(String, VariableMapDefinition.Kind, ignoresCase: Bool)
 
     /// Whether the node can serve other routes without the file.
-    var isDispensable: Bool {
+    package var isDispensable: Bool {
         switch self {
         case .errorPage, .users, .jwks, .directory: true
         default: false

@@ -1,3 +1,5 @@
+package import Base
+
 extension Configuration {
     /// The `resolver` section: DNS settings for backend names.
     package struct ResolverSettings: Sendable, Equatable {

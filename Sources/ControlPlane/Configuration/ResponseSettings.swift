@@ -3,13 +3,13 @@ package import Base
 /// Response settings of a listener or route; a route inherits unset values from its listener.
 package struct ResponseSettings: Sendable, Equatable {
     /// `error_pages`, which replace the built-in error bodies; per format, the first page matching the status is used.
-    package var errorPages: [ErrorPage] = []
+    package var errorPages: [ErrorPage]
     /// `intercept_errors`: backend statuses that are also replaced by an error page; nil for none.
     package var interceptedStatuses: [ClosedRange<Int>]?
     /// Whether error pages also replace backend errors with machine-readable bodies, such as JSON.
     ///
     /// True only if the route sets `intercept_errors` itself instead of inheriting it.
-    package var interceptsAPIErrors = false
+    package var interceptsAPIErrors: Bool
     /// Response compression settings (`compression`); nil if not configured.
     @Boxed package var compression: Compression?
     /// Response cache settings (`cache`); nil if not configured.
@@ -21,6 +21,24 @@ package struct ResponseSettings: Sendable, Equatable {
 
     /// Conditional response changes (`response_rules`); nil if not configured.
     package var rules: [ResponseRule]?
+
+    package init(
+        errorPages: [ErrorPage] = [],
+        interceptedStatuses: [ClosedRange<Int>]? = nil,
+        interceptsAPIErrors: Bool = false,
+        compression: Compression? = nil,
+        cache: CacheSettings? = nil,
+        reverseRewrite: ReverseRewrite? = nil,
+        rules: [ResponseRule]? = nil
+    ) {
+        self.errorPages = errorPages
+        self.interceptedStatuses = interceptedStatuses
+        self.interceptsAPIErrors = interceptsAPIErrors
+        self.compression = compression
+        self.cache = cache
+        self.reverseRewrite = reverseRewrite
+        self.rules = rules
+    }
 
     /// An entry of `response_rules`: match conditions and the changes to apply.
     package struct ResponseRule: Sendable, Equatable {
@@ -35,6 +53,8 @@ package struct ResponseSettings: Sendable, Equatable {
         /// The status code that replaces the response's status; nil keeps the original.
         package var newStatus: Int?
 
+        package init() {}
+
         /// An entry of `replace`: rewrites a header whose whole value matches a regex.
         package struct Replacement: Sendable, Equatable {
             /// The lowercase header name.
@@ -42,6 +62,12 @@ package struct ResponseSettings: Sendable, Equatable {
             package var regex: String
             /// The replacement, in which `${1}` and so on refer to capture groups.
             package var replacementTemplate: String
+
+            package init(name: String, regex: String, replacementTemplate: String) {
+                self.name = name
+                self.regex = regex
+                self.replacementTemplate = replacementTemplate
+            }
         }
 
         /// How to set `Expires` and `Cache-Control`, like nginx's `expires` directive.
@@ -65,10 +91,22 @@ package struct ResponseSettings: Sendable, Equatable {
         package var filePath: String?
         package var inline: Inline?
 
+        package init(statuses: ClosedRange<Int>, format: Format, filePath: String? = nil, inline: Inline? = nil) {
+            self.statuses = statuses
+            self.format = format
+            self.filePath = filePath
+            self.inline = inline
+        }
+
         /// A page that is written in the configuration.
         package struct Inline: Sendable, Hashable {
             package var body: String
             package var contentType: String
+
+            package init(body: String, contentType: String) {
+                self.body = body
+                self.contentType = contentType
+            }
         }
 
         package enum Format: String, Sendable, CaseIterable {
@@ -96,17 +134,29 @@ package struct ResponseSettings: Sendable, Equatable {
         /// Content codings in order of preference.
         ///
         /// Default zstd, then gzip, because zstd compresses better.
-        package var encodings = Encoding.allCases
+        package var encodings: [Encoding]
         /// The media types to compress; each may contain one `*` wildcard.
-        package var mediaTypes = Self.defaultMediaTypes
+        package var mediaTypes: [String]
         /// The minimum response size to compress, in bytes.
         ///
         /// Default 1 KiB: less fits in one packet anyway.
-        package var minResponseBytes = 1_024
+        package var minResponseBytes: Int
         /// The compression level, from 1 (fastest) to 9 (smallest).
         ///
         /// Default 1, as in nginx and HAProxy: higher levels cost several times the CPU for a few percent.
-        package var level = 1
+        package var level: Int
+
+        package init(
+            encodings: [Encoding] = Encoding.allCases,
+            mediaTypes: [String] = Self.defaultMediaTypes,
+            minResponseBytes: Int = 1_024,
+            level: Int = 1
+        ) {
+            self.encodings = encodings
+            self.mediaTypes = mediaTypes
+            self.minResponseBytes = minResponseBytes
+            self.level = level
+        }
 
         package enum Encoding: String, Sendable, CaseIterable {
             /// Zstandard compression (RFC 8878).
@@ -134,13 +184,25 @@ package struct ResponseSettings: Sendable, Equatable {
 
     package struct ReverseRewrite: Sendable, Equatable {
         /// Which URIs in response headers are rewritten automatically, in addition to the explicit replacements.
-        package var scope = Scope.hosts
+        package var scope: Scope
         /// `locations`: URI prefixes to replace in Location, Content-Location and Refresh.
-        package var locations: [Replacement] = []
+        package var locations: [Replacement]
         /// `cookie_paths`: prefixes to replace in the cookie Path attribute.
-        package var cookiePaths: [Replacement] = []
+        package var cookiePaths: [Replacement]
         /// `cookie_domains`: replacements for the cookie Domain attribute.
-        package var cookieDomains: [Replacement] = []
+        package var cookieDomains: [Replacement]
+
+        package init(
+            scope: Scope = .hosts,
+            locations: [Replacement] = [],
+            cookiePaths: [Replacement] = [],
+            cookieDomains: [Replacement] = []
+        ) {
+            self.scope = scope
+            self.locations = locations
+            self.cookiePaths = cookiePaths
+            self.cookieDomains = cookieDomains
+        }
 
         /// The settings used if neither the route nor its listener sets `rewrite_back`.
         package static let defaults = Self()
@@ -160,6 +222,11 @@ package struct ResponseSettings: Sendable, Equatable {
     package struct Replacement: Sendable, Equatable {
         package var from: String
         package var to: String
+
+        package init(from: String, to: String) {
+            self.from = from
+            self.to = to
+        }
     }
 
     /// The response settings used if neither the route nor its listener configures any.

@@ -78,7 +78,12 @@ extension Route {
         self.target == other.target && (self.isProxied || self.staticFiles?.directory == other.staticFiles?.directory)
     }
 
-    package var isProxied: Bool { self.localResponseSettingName == nil }
+    package var isProxied: Bool {
+        switch self.target {
+        case .pool, .split, .named: true
+        case .redirect, .respond: false
+        }
+    }
 }
 
 extension Route.Match {

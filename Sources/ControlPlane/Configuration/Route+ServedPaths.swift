@@ -28,7 +28,7 @@ extension Route {
             return .prefix(start.count > 1 && start.hasSuffix("/") ? String(start.dropLast()) : start)
         default:
             return .regex(
-                patterns.reduce(RouteMatchBuilder.regex(forPath: start)) { regex, pattern in
+                patterns.reduce(RegexEscaper.escapedPath(start)) { regex, pattern in
                     let repeatsSlash: Bool = regex.hasSuffix("/") && Self.fixedStarts(of: pattern)[0].hasPrefix("/")
                     return regex.dropLast(repeatsSlash ? 1 : 0) + pattern
                 }
@@ -113,10 +113,10 @@ extension Route {
     /// Returns a regex for the values of a part of the route's path template.
     private func pattern(of part: Template.Part) -> String {
         switch (part, self.match.path) {
-        case (.text(let text), _), (.value(.path, _), .exact(let text)): return RouteMatchBuilder.regex(forPath: text)
+        case (.text(let text), _), (.value(.path, _), .exact(let text)): return RegexEscaper.escapedPath(text)
         case (.value(.path, _), nil), (.value(.path, _), .prefix("/")): return Self.subpaths
-        case (.value(.path, _), .prefix(let text)): return RouteMatchBuilder.regex(forPath: text) + Self.subpaths
-        case (.value(.path, _), .startsWith(let text)): return RouteMatchBuilder.regex(forPath: text) + ".*"
+        case (.value(.path, _), .prefix(let text)): return RegexEscaper.escapedPath(text) + Self.subpaths
+        case (.value(.path, _), .startsWith(let text)): return RegexEscaper.escapedPath(text) + ".*"
         case (.value(.path, _), .regex(let regex)): return "(?:\(regex.trimmingPrefix("^").trimmingEndAnchor))"
         case (.value(.group(let number), _), .regex(let regex)):
             let group: RegexCaptureGroups.Group? = RegexCaptureGroups.groups(in: regex).dropFirst(number - 1).first

@@ -13,10 +13,16 @@ package struct Route: Sendable, Equatable {
     package var target: Target
     /// The cluster-wide identifier of this route's rate and concurrency limit counters; nil uses the route's index.
     package var limitCounterName: String?
-    package var source = RouteDefinitionLocation()
+    package var source: RouteDefinitionLocation
     /// The route's settings other than its match and target, also accessible as dynamic members.
     @usableFromInline
     package var options: CopyOnWrite<Options> = Options.none
+
+    package init(match: Match, target: Target, source: RouteDefinitionLocation = RouteDefinitionLocation()) {
+        self.match = match
+        self.target = target
+        self.source = source
+    }
 
     @inlinable
     @inline(__always)
@@ -41,7 +47,7 @@ package struct Route: Sendable, Equatable {
         package var fastCGIByPool: [String: FastCGIApplication] = [:]
         /// Rewrites of the path and host sent to the backend.
         package var rewrite = Rewrite()
-        package var requestHeaders = HeaderChanges()
+        package var requestHeaders: HeaderChanges
         package var responseHeaders = HeaderChanges()
         /// Whether and how requests are copied to another pool; nil for no copies.
         @Boxed package var mirror: Mirror?
@@ -76,6 +82,10 @@ package struct Route: Sendable, Equatable {
         @Boxed package var cors: CORS?
         /// The route's response settings; each value that is set overrides the listener's.
         package var responseSettings = ResponseSettings()
+
+        package init(requestHeaders: HeaderChanges = HeaderChanges()) {
+            self.requestHeaders = requestHeaders
+        }
     }
 
     /// The `queue_priority` of a route's requests while they wait for a backend.
@@ -86,17 +96,17 @@ package struct Route: Sendable, Equatable {
     /// Conditions on a request; nil and empty mean "any".
     package struct Match: Sendable, Equatable {
         /// Host patterns, lower case, without port; one must match.
-        package var hosts: [Host] = []
+        package var hosts: [Host]
         package var clientAddress: Client?
         package var path: Path?
         /// Method names, one of which must be the request's (case-sensitive).
-        package var methods: [String] = []
+        package var methods: [String]
         /// Conditions on headers (lowercase names); all must hold.
-        package var headers: [NamedValue] = []
+        package var headers: [NamedValue]
         /// Conditions on cookies; all must hold.
-        package var cookies: [NamedValue] = []
+        package var cookies: [NamedValue]
         /// Conditions on query parameters; all must hold.
-        package var query: [NamedValue] = []
+        package var query: [NamedValue]
         /// Conditions on map lookup results; all must hold.
         package var mapConditions: [NamedValue] = []
         /// `file_exists`: the absolute path of a file that must exist on this node.
@@ -106,8 +116,28 @@ package struct Route: Sendable, Equatable {
         /// The condition on the body, evaluated last.
         @Boxed package var body: Body?
 
+        package init(
+            hosts: [Host] = [],
+            path: Path? = nil,
+            methods: [String] = [],
+            headers: [NamedValue] = [],
+            cookies: [NamedValue] = [],
+            query: [NamedValue] = [],
+            body: Body? = nil
+        ) {
+            self.hosts = hosts
+            self.path = path
+            self.methods = methods
+            self.headers = headers
+            self.cookies = cookies
+            self.query = query
+            self.body = body
+        }
+
         /// Whether a condition depends on the node's state instead of the request.
         package var dependsOnState: Bool { flagFile != nil || !downPools.isEmpty }
+
+        package var hasOnlyHostAndPath: Bool { self == Self(hosts: hosts, path: path) }
     }
 
     /// A condition on the client's address.
@@ -115,7 +145,12 @@ package struct Route: Sendable, Equatable {
         /// The IP networks and addresses that the client's address is compared with; never empty.
         package var ranges: [AddressRange]
         /// Whether the client must be outside these ranges (`{not: [...]}`).
-        package var isNegated = false
+        package var isNegated: Bool
+
+        package init(ranges: [AddressRange], isNegated: Bool = false) {
+            self.ranges = ranges
+            self.isNegated = isNegated
+        }
     }
 
     package enum Host: Sendable, Hashable {
@@ -143,6 +178,11 @@ package struct Route: Sendable, Equatable {
         package var value: Value
         /// Whether every occurrence of a repeated header or parameter must match, instead of any.
         package var appliesToAllOccurrences = false
+
+        package init(name: String, value: Value) {
+            self.name = name
+            self.value = value
+        }
     }
 
     package enum Value: Sendable, Equatable {

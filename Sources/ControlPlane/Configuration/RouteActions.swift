@@ -31,6 +31,12 @@ extension Route {
         ///
         /// Only Docker or Kubernetes routes set it.
         @Boxed package var route: Route?
+
+        package init(poolIndex: Int? = nil, errorStatus: Int? = nil, weight: Int) {
+            self.poolIndex = poolIndex
+            self.errorStatus = errorStatus
+            self.weight = weight
+        }
     }
 
     package enum PathChange: Sendable, Equatable {
@@ -62,6 +68,11 @@ extension Route {
     package struct Parameter: Sendable, Equatable {
         package var name: String
         package var value: String
+
+        package init(name: String, value: String) {
+            self.name = name
+            self.value = value
+        }
     }
 
     /// The `rewrite` of a route: changes to the URL sent to the backend.
@@ -74,6 +85,12 @@ extension Route {
         package var query: QueryChange?
         /// The Host header sent to the backend, with an optional port; nil keeps the client's.
         package var host: String?
+
+        package init(path: PathChange? = nil, query: QueryChange? = nil, host: String? = nil) {
+            self.path = path
+            self.query = query
+            self.host = host
+        }
     }
 
     /// The `redirect` of a route, which always produces an absolute URI.
@@ -88,20 +105,42 @@ extension Route {
         package var port: Int?
         package var path: PathChange?
         /// Whether the redirect's `Location` omits the request's query string.
-        package var stripsQuery = false
+        package var stripsQuery: Bool
         /// Changes to the redirect's query string; nil keeps the client's query.
         package var query: QueryChange?
+
+        package init(
+            status: Int? = nil,
+            scheme: String? = nil,
+            host: String? = nil,
+            port: Int? = nil,
+            path: PathChange? = nil,
+            stripsQuery: Bool = false
+        ) {
+            self.status = status
+            self.scheme = scheme
+            self.host = host
+            self.port = port
+            self.path = path
+            self.stripsQuery = stripsQuery
+        }
     }
 
     /// The `respond` of a route: a fixed response, sent without a backend.
     package struct DirectResponse: Sendable, Equatable {
         /// The response status, 200 (the default) to 599.
-        package var status = 200
+        package var status: Int
         /// The response body, at most 64 KiB; empty by default.
-        package var body = ""
+        package var body: String
         /// Additional headers of the fixed response; with a body, `content-type` defaults to `text/plain;
         /// charset=utf-8`.
-        package var headers: [HeaderLine] = []
+        package var headers: [HeaderLine]
+
+        package init(status: Int = 200, body: String = "", headers: [HeaderLine] = []) {
+            self.status = status
+            self.body = body
+            self.headers = headers
+        }
     }
 
     /// A configured header name and value.
@@ -109,21 +148,32 @@ extension Route {
         package var name: String
         /// The header value, limited to visible ASCII and interior spaces.
         package var value: String
+
+        package init(name: String, value: String) {
+            self.name = name
+            self.value = value
+        }
     }
 
     /// `request_headers` and `response_headers`, applied in the order remove, set, add.
     package struct HeaderChanges: Sendable, Equatable {
         /// Headers that replace all existing ones of the same name.
-        package var set: [HeaderLine] = []
+        package var set: [HeaderLine]
         /// Headers appended after the existing ones.
-        package var add: [HeaderLine] = []
+        package var add: [HeaderLine]
         /// The lowercase names of the headers to remove.
-        package var remove: [String] = []
+        package var remove: [String]
         /// Which alternative spellings, such as `X_User`, of the headers in ``set`` and ``remove`` are also removed;
         /// nil for responses and for routes without `request_headers`.
         package var removedVariants: Variants?
         /// `remove_cookies`: the names of the request cookies to remove, and prefixes that end in `*`.
         package var removedCookies: [String] = []
+
+        package init(set: [HeaderLine] = [], add: [HeaderLine] = [], remove: [String] = []) {
+            self.set = set
+            self.add = add
+            self.remove = remove
+        }
 
         /// `remove_variants`: spellings of a header name with other separators than hyphens.
         package enum Variants: String, Sendable, CaseIterable {
@@ -151,11 +201,18 @@ extension Route {
         /// Default 100.
         package var percent: Int
         /// The fractional part of the mirrored percentage, in requests per million: 5,000 for 12.5%.
-        package var fractionPerMillion = 0
+        package var fractionPerMillion: Int
         /// The maximum body size in bytes; larger requests are not mirrored.
         ///
         /// Default 64 KiB, since copies are buffered in memory.
         package var maxBodyBytes: Int
+
+        package init(poolIndex: Int, percent: Int, fractionPerMillion: Int = 0, maxBodyBytes: Int) {
+            self.poolIndex = poolIndex
+            self.percent = percent
+            self.fractionPerMillion = fractionPerMillion
+            self.maxBodyBytes = maxBodyBytes
+        }
 
         /// The number of requests per million to mirror.
         package var ratePerMillion: Int { percent * 10_000 + fractionPerMillion }
@@ -175,12 +232,32 @@ extension Route {
         @Boxed package var request: Duration?
         /// Limits each attempt, from sending the request to the end of the response; unlimited by default.
         @Boxed package var attempt: Duration?
+
+        package init(
+            response: Duration? = nil,
+            idle: Duration? = nil,
+            body: Duration? = nil,
+            tunnel: Duration? = nil,
+            request: Duration? = nil,
+            attempt: Duration? = nil
+        ) {
+            self.response = response
+            self.idle = idle
+            self.body = body
+            self.tunnel = tunnel
+            self.request = request
+            self.attempt = attempt
+        }
     }
 
     /// The `limits` of a route, which override the listener's.
     package struct Limits: Sendable, Equatable {
         /// The route's request body size limit; nil inherits the listener's.
         package var bodySize: BodySize?
+
+        package init(bodySize: BodySize? = nil) {
+            self.bodySize = bodySize
+        }
     }
 
     /// A limit on the request body size.
@@ -197,6 +274,12 @@ extension Route {
         ///
         /// Nil, the default, matches a body of any size.
         package var maxBodyBytes: Int?
+
+        package init(selector: Selector, test: Test, maxBodyBytes: Int?) {
+            self.selector = selector
+            self.test = test
+            self.maxBodyBytes = maxBodyBytes
+        }
 
         package enum Selector: Sendable, Equatable {
             /// Selects a value in a JSON body by the unescaped tokens of a JSON pointer (RFC 6901); empty selects the whole document.

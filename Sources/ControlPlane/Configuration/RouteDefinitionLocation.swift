@@ -9,17 +9,12 @@ package struct RouteDefinitionLocation: Sendable, Equatable {
     /// The route's lowercase keys, such as header names, whose values contain a secret.
     package private(set) var secretKeys: [String] = []
 
-    init() {}
+    package init() {}
 
-    init(_ field: ConfigurationValue) {
-        origin = field.report.sourceName(of: field.location)
-        line = field.report.isForDynamicSource ? 0 : field.location.line
-        guard !field.report.isForDynamicSource else { return }
-        ConfigurationTree(value: field.value, location: field.location).forEachScalar { _, location, keys in
-            if let key = keys.last, field.report.secretTracker.containsSecret(at: location) {
-                secretKeys.append(key.lowercased())
-            }
-        }
+    package init(origin: String, line: Int, secretKeys: [String]) {
+        self.origin = origin
+        self.line = line
+        self.secretKeys = secretKeys
     }
 
     /// A description such as `apus.yaml:12` or `ingress shop/web`; nil for a built-in route.
@@ -30,21 +25,11 @@ package struct RouteDefinitionLocation: Sendable, Equatable {
     fileprivate func isIdentical(to other: Self) -> Bool {
         line == other.line && origin == other.origin && secretKeys == other.secretKeys
     }
-
-}
-
-extension Route {
-    /// Returns a copy of the route that records where `field` is defined.
-    func withDefinitionLocation(of field: ConfigurationValue) -> Route {
-        var route = self
-        route.source = RouteDefinitionLocation(field)
-        return route
-    }
 }
 
 extension Configuration {
     /// Whether every route is defined at the same file and line as in `other`, which must otherwise be an equal configuration.
-    func hasSameRouteDefinitionLocations(as other: Configuration) -> Bool {
+    package func hasSameRouteDefinitionLocations(as other: Configuration) -> Bool {
         zip(listeners, other.listeners).allSatisfy { one, other in
             zip(one.routes, other.routes).allSatisfy { $0.source.isIdentical(to: $1.source) }
                 && zip(one.tcpRoutes ?? [], other.tcpRoutes ?? []).allSatisfy { $0.source.isIdentical(to: $1.source) }

@@ -4,22 +4,38 @@ extension Route {
         /// The document root: an absolute path without a trailing `/`.
         package var directory: String
         /// `links`: the other directories that symbolic links may enter, in the form of ``directory``.
-        package var linkDirectories: [String] = []
+        package var linkDirectories: [String]
         /// The index file names for a directory; the first that exists is served.
-        package var indexFileNames = ["index.html"]
+        package var indexFileNames: [String]
         /// `try`: paths under the document root, of which the first that exists is served; `${path}` is the request path.
         ///
         /// A trailing `/` means a directory with an index file. The default tries the request path as a file and as a
         /// directory.
-        package var tryPaths = Self.defaultTryPaths
+        package var tryPaths: [String]
         /// Whether `x.zst` or `x.gz` is served for `x` to clients that accept that coding.
         package var servesPrecompressedFiles = false
         /// Whether names that begin with a dot are served; `.well-known` always is.
-        package var servesDotfiles = false
+        package var servesDotfiles: Bool
         /// The extensions of scripts that a FastCGI pool runs, such as `.php`; not even `types` publishes such files.
         package var hiddenExtensions: [[UInt8]] = []
         /// Additional media types by lowercase extension.
-        package var mediaTypesByExtension: [String: String] = [:]
+        package var mediaTypesByExtension: [String: String]
+
+        package init(
+            directory: String,
+            linkDirectories: [String] = [],
+            indexFileNames: [String] = ["index.html"],
+            tryPaths: [String] = Self.defaultTryPaths,
+            servesDotfiles: Bool = false,
+            mediaTypesByExtension: [String: String] = [:]
+        ) {
+            self.directory = directory
+            self.linkDirectories = linkDirectories
+            self.indexFileNames = indexFileNames
+            self.tryPaths = tryPaths
+            self.servesDotfiles = servesDotfiles
+            self.mediaTypesByExtension = mediaTypesByExtension
+        }
 
         /// The placeholder that stands for the request path in ``tryPaths``.
         package static let pathVariable = "${path}"
@@ -37,6 +53,11 @@ extension Route {
         /// The start of the header's paths, which `directory` replaces; it ends at a segment boundary.
         package var prefix: String
         package var directory: String
+
+        package init(prefix: String, directory: String) {
+            self.prefix = prefix
+            self.directory = directory
+        }
 
         /// Returns the settings that serve exactly the named file, whatever its name is.
         package func files(types: [String: String]) -> Files {
@@ -60,5 +81,5 @@ extension Route {
     /// Whether the route has no fallback target for missing files.
     package var servesOnlyStaticFiles: Bool { self.staticFiles != nil && target == .respond(Self.notFoundResponse) }
     /// Whether the route redirects every request; a route with static files redirects only if the file is missing.
-    var onlyRedirects: Bool { if case .redirect = target { self.staticFiles == nil } else { false } }
+    package var onlyRedirects: Bool { if case .redirect = target { self.staticFiles == nil } else { false } }
 }

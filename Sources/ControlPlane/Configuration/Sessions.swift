@@ -10,5 +10,10 @@ extension Listener {
         ///
         /// With nil, the default, only ``Listener/Timeouts/idle`` ends it.
         package var expectedResponsesPerDatagram: Int?
+
+        package init(maxConcurrentSessions: Int, expectedResponsesPerDatagram: Int?) {
+            self.maxConcurrentSessions = maxConcurrentSessions
+            self.expectedResponsesPerDatagram = expectedResponsesPerDatagram
+        }
     }
 }

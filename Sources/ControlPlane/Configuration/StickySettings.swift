@@ -14,6 +14,13 @@ package struct StickySettings: Sendable, Equatable {
     /// The other pools whose cookies this pool accepts.
     package var siblings: [Sibling] = []
 
+    package init(kind: Kind, keyFile: String?, drainDeadline: Duration, onFull: OnFull? = nil) {
+        self.kind = kind
+        self.keyFile = keyFile
+        self.drainDeadline = drainDeadline
+        self.onFull = onFull
+    }
+
     package var cookie: Cookie? { if case .cookie(let cookie) = self.kind { cookie } else { nil } }
     package var table: Table? { if case .table(let table) = self.kind { table } else { nil } }
 
@@ -47,6 +54,11 @@ package struct StickySettings: Sendable, Equatable {
         package var pool: String
         /// The pool's cookie settings; nil for an application's cookie.
         package var cookie: Cookie?
+
+        package init(pool: String, cookie: Cookie?) {
+            self.pool = pool
+            self.cookie = cookie
+        }
     }
 
     /// The settings of remembered keys.
@@ -57,6 +69,8 @@ package struct StickySettings: Sendable, Equatable {
         package var ttl: Duration = .seconds(1_800)
         /// The number of entries at which new keys are no longer stored.
         package var limit: Int = 100_000
+
+        package init() {}
     }
 
     /// The settings of the cookie that Apus sets.
@@ -76,6 +90,15 @@ package struct StickySettings: Sendable, Equatable {
         package var path: String
         /// The Domain attribute, which may be a template; nil, the default, makes a host-only cookie.
         package var domain: String?
+
+        package init(name: String, ttl: Duration?, secure: Secure, sameSite: SameSite, path: String, domain: String?) {
+            self.name = name
+            self.ttl = ttl
+            self.secure = secure
+            self.sameSite = sameSite
+            self.path = path
+            self.domain = domain
+        }
 
         /// Whether two cookies of one name replace each other in a browser.
         package func hasSameScope(as other: Self) -> Bool { self.path == other.path && self.domain == other.domain }

@@ -1,14 +1,20 @@
+package import Base
+
 extension Configuration {
     /// A syslog server that logs go to.
     package struct Syslog: Sendable, Hashable {
         /// The syslog server's address; defaults to the local `/dev/log`.
-        package var address = Endpoint.unix("/dev/log")
+        package var address: Endpoint
         /// The protocol used to reach a syslog server that has an IP address; default UDP.
         package var transport = Transport.udp
         /// The syslog facility; default `local0`.
         package var facility = Facility.local0
         /// The program name (APP-NAME) in each syslog message.
         package var tag = "apus"
+
+        package init(address: Endpoint = .unix("/dev/log")) {
+            self.address = address
+        }
 
         /// How messages get to a syslog server over IP.
         package enum Transport: String, Sendable, CaseIterable {

@@ -3,9 +3,9 @@
 /// `pool:` on the listener is a single catch-all route.
 package struct TCPListenerRoute: Sendable, Equatable {
     /// `sni`: patterns, one of which must match the SNI name; empty matches any or no name.
-    package var sniPatterns: [Route.Host] = []
+    package var sniPatterns: [Route.Host]
     /// `alpn`: protocols, one of which the client must offer; empty matches any or none.
-    package var alpnProtocols: [String] = []
+    package var alpnProtocols: [String]
     /// `tls`: true matches only TLS clients, false only non-TLS clients, and nil both.
     package var clientUsesTLS: Bool?
     /// The condition on the client's address; nil matches every client.
@@ -18,7 +18,25 @@ package struct TCPListenerRoute: Sendable, Equatable {
     ///
     /// Connections assigned to a target without a pool are closed.
     package var weightedTargets: [Route.WeightedTarget]?
-    package var source = RouteDefinitionLocation()
+    package var source: RouteDefinitionLocation
+
+    package init(
+        sniPatterns: [Route.Host] = [],
+        alpnProtocols: [String] = [],
+        clientUsesTLS: Bool? = nil,
+        clientAddress: Route.Client? = nil,
+        poolIndex: Int,
+        weightedTargets: [Route.WeightedTarget]? = nil,
+        source: RouteDefinitionLocation = RouteDefinitionLocation()
+    ) {
+        self.sniPatterns = sniPatterns
+        self.alpnProtocols = alpnProtocols
+        self.clientUsesTLS = clientUsesTLS
+        self.clientAddress = clientAddress
+        self.poolIndex = poolIndex
+        self.weightedTargets = weightedTargets
+        self.source = source
+    }
 
     /// Whether matching depends on the TLS ClientHello.
     package var needsClientHello: Bool { !sniPatterns.isEmpty || !alpnProtocols.isEmpty || clientUsesTLS != nil }

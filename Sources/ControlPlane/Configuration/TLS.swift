@@ -1,3 +1,5 @@
+package import Base
+
 package struct CertificateFiles: Sendable, Hashable {
     /// The path of the PEM file with the leaf certificate, followed by its intermediates.
     package var certificatePath: String
@@ -34,7 +36,7 @@ package enum TLSCiphers {
 }
 
 extension TLSCiphers {
-    static func isForwardSecret(_ suite: String) -> Bool { suite.hasPrefix("ECDHE-") }
+    package static func isForwardSecret(_ suite: String) -> Bool { suite.hasPrefix("ECDHE-") }
 }
 
 extension Listener {
@@ -47,9 +49,9 @@ extension Listener {
         /// In-memory certificates, such as from Kubernetes Secrets; configured certificate files take precedence.
         package var inMemoryCertificates: [InMemoryCertificate] = []
         /// The lowercase host names to order ACME certificates for; ``certificates`` take precedence.
-        package var acmeNames: [String] = []
+        package var acmeNames: [String]
         /// Whether ACME certificates are ordered for the routes' non-wildcard hosts, including those from Docker and Kubernetes.
-        package var usesACMEForRouteHosts = false
+        package var usesACMEForRouteHosts: Bool
         /// `on_demand`: whether a handshake for an unlisted name may order a certificate.
         package var ordersOnDemand: Bool = false
         /// The minimum TLS version; default 1.2, as in Mozilla's intermediate profile.
@@ -57,7 +59,7 @@ extension Listener {
         /// TLS 1.2 cipher suites, chosen by client preference; default ``TLSCiphers/mozillaIntermediate``.
         package var ciphers: [String]
         /// Client certificate (mTLS) settings; none are requested by default.
-        package var clientCertificates: ClientCertificates?
+        @Boxed package var clientCertificates: ClientCertificates?
         /// Client certificate (mTLS) policies from Kubernetes, by SNI name; ignored if the listener has its own mTLS settings.
         package var clientCertificatePoliciesBySNI: [String: ClientCertificatePolicy] = [:]
         /// Maps each SNI name that Kubernetes configures for TLS passthrough to the index of its pool.
@@ -76,6 +78,26 @@ extension Listener {
         package var alpnProtocols: [String] = []
         /// `strict_sni`: whether an unknown SNI name is rejected instead of getting the default certificate.
         package var rejectsUnknownSNI = false
+
+        package init(
+            certificates: [CertificateFiles],
+            acmeNames: [String] = [],
+            usesACMEForRouteHosts: Bool = false,
+            minimumVersion: MinimumTLSVersion,
+            ciphers: [String],
+            clientCertificates: ClientCertificates? = nil,
+            hsts: HSTS? = nil,
+            handshakeLimits: Handshakes
+        ) {
+            self.certificates = certificates
+            self.acmeNames = acmeNames
+            self.usesACMEForRouteHosts = usesACMEForRouteHosts
+            self.minimumVersion = minimumVersion
+            self.ciphers = ciphers
+            self.clientCertificates = clientCertificates
+            self.hsts = hsts
+            self.handshakeLimits = handshakeLimits
+        }
     }
 
     package struct ClientCertificates: Sendable, Equatable {
@@ -93,6 +115,20 @@ extension Listener {
         package var areRequired: Bool
         /// `verify_depth`: the maximum number of intermediate CAs; unlimited by default.
         package var verifyDepth: Int?
+
+        package init(
+            caFile: String,
+            inMemoryCAs: [UInt8]? = nil,
+            crlFile: String? = nil,
+            areRequired: Bool,
+            verifyDepth: Int? = nil
+        ) {
+            self.caFile = caFile
+            self.inMemoryCAs = inMemoryCAs
+            self.crlFile = crlFile
+            self.areRequired = areRequired
+            self.verifyDepth = verifyDepth
+        }
     }
 
     /// `Strict-Transport-Security` (RFC 6797).
@@ -103,6 +139,12 @@ extension Listener {
         package var includesSubdomains: Bool
         /// Whether to send the HSTS `preload` directive; default false.
         package var sendsPreloadDirective: Bool
+
+        package init(maxAge: Duration, includesSubdomains: Bool, sendsPreloadDirective: Bool) {
+            self.maxAge = maxAge
+            self.includesSubdomains = includesSubdomains
+            self.sendsPreloadDirective = sendsPreloadDirective
+        }
     }
 
     package struct Handshakes: Sendable, Equatable {
@@ -113,6 +155,11 @@ extension Listener {
         package var maxConcurrent: Int
         /// The timeout for one TLS handshake; default 10 s, as for a request head.
         package var timeout: Duration
+
+        package init(maxConcurrent: Int, timeout: Duration) {
+            self.maxConcurrent = maxConcurrent
+            self.timeout = timeout
+        }
     }
 }
 
@@ -132,9 +179,9 @@ extension Pool {
         /// Whether the request's host name, if any, is sent to the backend as the SNI name (`server_name: ${host}`).
         package var usesRequestHostForSNI = false
         /// The client certificate presented to backends; none by default.
-        package var clientCertificate: CertificateFiles?
+        @Boxed package var clientCertificate: CertificateFiles?
         /// CAs and a client certificate from a dynamic source, used instead of the configured files.
-        package var inMemoryCertificates: InMemoryBackendTLSMaterial?
+        @Boxed package var inMemoryCertificates: InMemoryBackendTLSMaterial?
         /// The minimum TLS version for backend connections; default 1.2.
         package var minimumVersion: MinimumTLSVersion
         /// Cipher suites of TLS 1.2 that backends may choose; default ``TLSCiphers/mozillaIntermediate``.

@@ -99,7 +99,7 @@ package struct Template: Sendable, Equatable {
     /// The template variables written without a `:NAME` argument, such as `${host}`.
     ///
     /// New names need a prefix: unknown ones are literal text, and scripts in error pages may contain `${method}`.
-    static let variablesWithoutArgument: [(name: String, value: Variable)] = [
+    package static let variablesWithoutArgument: [(name: String, value: Variable)] = [
         ("client_ip", .clientAddress), ("client_port", .clientPort), ("scheme", .scheme), ("host", .host),
         ("port", .port), ("path", .path), ("query", .query), ("request_id", .requestID),
         ("certificate_subject", .certificateSubject), ("request:method", .method), ("request:protocol", .httpVersion),
@@ -111,7 +111,7 @@ package struct Template: Sendable, Equatable {
         variablesWithoutArgument.map(\.name) + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]
 
     /// The names of the supported template variables, formatted for error messages.
-    static var variableListHint: String { "variables are " + variableNames.joined(separator: ", ") }
+    package static var variableListHint: String { "variables are " + variableNames.joined(separator: ", ") }
 
     private static func parseVariable(_ name: String) -> Variable? {
         if let known = variablesWithoutArgument.first(where: { $0.name == name }) { return known.value }

@@ -14,6 +14,10 @@ package struct TracingSettings: Sendable, Equatable {
     /// Default 16 MiB, or about 20,000 spans.
     package var maxQueuedBytes = 16 << 20
 
+    package init(collectorURL: String) {
+        self.collectorURL = collectorURL
+    }
+
     /// Sampling settings; a nil value is inherited from the enclosing section or the default.
     package struct Sampling: Sendable, Equatable {
         /// The sampling rate for new traces in parts per million; all by default, as in OpenTelemetry's libraries.

@@ -7,11 +7,18 @@ package struct VariableMapDefinition: Sendable, Equatable {
     /// The map's lookup tables in search order, at most one per match type.
     package var tables: [Table]
     /// The map's result if no entry matches; empty by default.
-    package var defaultValue = ""
+    package var defaultValue: String
     /// Whether the map's `exact` and `prefix` tables ignore case.
     ///
     /// Default false, as in HAProxy.
     package var ignoresCase = false
+
+    package init(name: String, keyTemplate: String, tables: [Table], defaultValue: String = "") {
+        self.name = name
+        self.keyTemplate = keyTemplate
+        self.tables = tables
+        self.defaultValue = defaultValue
+    }
 
     /// How a table's keys are matched; kinds are tried in this order.
     package enum Kind: String, Sendable, CaseIterable {
@@ -29,6 +36,11 @@ package struct VariableMapDefinition: Sendable, Equatable {
     package struct Table: Sendable, Equatable {
         package var kind: Kind
         package var source: Source
+
+        package init(kind: Kind, source: Source) {
+            self.kind = kind
+            self.source = source
+        }
     }
 
     package enum Source: Sendable, Equatable {

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 extension Discovery {
     /// Tracks each pool's discovery sources (DNS, files and URLs), the lookups that are due, and unreported backend

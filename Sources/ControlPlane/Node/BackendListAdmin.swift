@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Base
 import Cluster
+import ConfigurationReader
 import Control
 import Discovery
 import Gossip

@@ -1,4 +1,6 @@
 package import ApusConfiguration
+import Base
+package import ConfigurationReader
 import Containers
 import Discovery
 import HTTPClient

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// The node's effective configuration: the file merged with fragments from containers and Kubernetes.
 struct MergedConfiguration: Sendable {

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+package import Base
 import Gossip
 import Logging
 import NIOCore

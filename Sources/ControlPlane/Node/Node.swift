@@ -1,7 +1,8 @@
 package import ApusConfiguration
-import Base
+package import Base
 import Certificates
 import Cluster
+package import ConfigurationReader
 import Control
 package import Discovery
 import Glibc

@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Base
 import Cluster
+import ConfigurationReader
 import Cryptography
 import Discovery
 import Gossip

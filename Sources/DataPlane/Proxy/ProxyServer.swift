@@ -1,7 +1,7 @@
 package import ApusConfiguration
 package import Backends
 import Balancing
-import Base
+package import Base
 package import Certificates
 package import ClientLimits
 import EventLoops

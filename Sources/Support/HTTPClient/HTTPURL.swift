@@ -1,4 +1,5 @@
-package import ApusConfiguration
+import ApusConfiguration
+package import Base
 
 /// A URL for ``HTTPClient``.
 package struct HTTPURL: Sendable, Hashable {

@@ -1,4 +1,5 @@
-package import ApusConfiguration
+import ApusConfiguration
+package import ConfigurationReader
 
 /// Converts an nginx, HAProxy or Envoy configuration to an Apus configuration.
 ///

@@ -1,5 +1,6 @@
 package import ApusConfiguration
 package import Base
+package import ConfigurationReader
 
 extension IngressController {
     /// Callbacks through which the controller reads and updates the running Apus node.

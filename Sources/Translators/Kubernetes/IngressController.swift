@@ -1,5 +1,6 @@
 package import ApusConfiguration
 import Base
+package import ConfigurationReader
 import FoundationEssentials
 import Synchronization
 

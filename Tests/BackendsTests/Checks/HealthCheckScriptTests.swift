@@ -3,6 +3,7 @@ import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import ConfigurationReader
 
 @Suite struct HealthCheckScriptTests {
     /// Feeds the chunks to a script, and returns "pass", "wait" or the mismatch.

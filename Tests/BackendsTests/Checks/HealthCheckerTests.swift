@@ -1,3 +1,4 @@
+import Base
 import EventLoops
 import Health
 import NIOConcurrencyHelpers

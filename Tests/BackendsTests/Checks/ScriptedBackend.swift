@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix

@@ -1,3 +1,4 @@
+import Base
 import TestTraits
 import Testing
 

@@ -5,6 +5,7 @@ import Testing
 
 @testable import ApusConfiguration
 @testable import ClientLimits
+@testable import ConfigurationReader
 @testable import Routing
 
 @Suite("Concurrent connections per client") struct ClientConnectionCountsTests {

@@ -1,11 +1,13 @@
 import ApusConfiguration
+import ConfigurationReader
+import TestTraits
 import Testing
 
 @testable import Containers
 @testable import Discovery
 
 /// Tests watching a container engine.
-@Suite(.timeLimit(.minutes(25))) struct ContainerEngineWatcherTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct ContainerEngineWatcherTests {
     private typealias State = DynamicConfigSourceState
 
     /// A container with a route for a host of its name.

@@ -2,6 +2,7 @@ import TestSupport
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Containers
 
 /// Any labels produce usable fragments, and no typo removes password protection.

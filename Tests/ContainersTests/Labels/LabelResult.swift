@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Containers
 
 /// The result of reading container labels, as strings that are easy to compare.

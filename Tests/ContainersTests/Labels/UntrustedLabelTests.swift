@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Containers
 
 /// A container's labels must not stop the node, reach other servers or silently lose their access control.

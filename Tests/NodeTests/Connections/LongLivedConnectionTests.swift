@@ -5,6 +5,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Harness
 @testable import Proxy
 

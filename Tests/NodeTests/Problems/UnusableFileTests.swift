@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 import Glibc
 import TestTraits
 import Testing

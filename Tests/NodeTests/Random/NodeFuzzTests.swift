@@ -1,4 +1,6 @@
+import Base
 import Routing
+import TestGenerators
 import TestSupport
 import TestTraits
 import Testing

@@ -1,3 +1,5 @@
+import Base
+import TestGenerators
 import TestSupport
 
 @testable import ApusConfiguration

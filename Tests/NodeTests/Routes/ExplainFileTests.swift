@@ -1,4 +1,6 @@
 import ApusConfiguration
+import Base
+import ConfigurationReader
 import Control
 import Node
 import Statistics

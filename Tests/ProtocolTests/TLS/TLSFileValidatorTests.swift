@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 import Glibc
 import Node
 import TestTraits

@@ -1,3 +1,4 @@
+import Base
 import Glibc
 import Gossip
 import Logging
@@ -9,6 +10,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// Prints the cost of replacing pools' backends.

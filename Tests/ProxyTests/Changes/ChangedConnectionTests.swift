@@ -1,4 +1,5 @@
 import Balancing
+import Base
 import Health
 import NIOConcurrencyHelpers
 import NIOCore

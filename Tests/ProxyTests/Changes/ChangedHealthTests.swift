@@ -1,4 +1,5 @@
 import Balancing
+import Base
 import Gossip
 import Health
 import NIOConcurrencyHelpers

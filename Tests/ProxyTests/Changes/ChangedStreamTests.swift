@@ -1,3 +1,4 @@
+import Base
 import HTTPWire
 import Multiplexing
 import NIOConcurrencyHelpers

@@ -1,3 +1,4 @@
+import Base
 import Gossip
 import Health
 import Logging
@@ -8,6 +9,7 @@ import Statistics
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// A data plane with a single pool `main`, whose backends a test changes.

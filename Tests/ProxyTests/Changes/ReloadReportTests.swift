@@ -4,6 +4,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 @Suite(.sockets) struct ReloadReportTests {

@@ -1,4 +1,5 @@
 import Backends
+import Base
 import Glibc
 import Logging
 import NIOCore
@@ -8,6 +9,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import EventLoops
 @testable import Proxy
 

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// A node with two event loops whose hosts `a` and `b` each have a pool, for tests of how clients affect each other.

@@ -6,6 +6,7 @@ import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import ConfigurationReader
 @testable import Proxy
 
 @Suite struct FastCGIExchangeTests {

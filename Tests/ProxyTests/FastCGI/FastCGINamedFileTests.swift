@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 @Suite("FastCGI responses that name a file on a route without protected_files") struct FastCGINamedFileTests {

@@ -2,6 +2,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 @Suite("Hash key lists and keys from request bodies", .sockets) struct BodyHashKeyExtractorTests {

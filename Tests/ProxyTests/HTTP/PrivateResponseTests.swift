@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 import TestTraits
 import Testing
 

@@ -1,4 +1,5 @@
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 
 extension ProxyHarness {
     /// Creates a node with the pool `main` on ports 1 and 2, and the pool `spare` on port 3.

@@ -9,6 +9,7 @@ import NIOCore
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import ConfigurationReader
 @testable import EventLoops
 @testable import Proxy
 

@@ -2,6 +2,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// Buffered chunked requests get a `Content-Length`, since many applications cannot read chunked bodies.

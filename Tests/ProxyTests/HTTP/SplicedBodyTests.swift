@@ -3,6 +3,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 @Suite("Bodies that bypass user space", .sockets, DedicatedThreadsTrait.cpuBound) struct SplicedBodyTests {

@@ -5,6 +5,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 @Suite("Uploads that continue on disk", .sockets, DedicatedThreadsTrait.cpuBound) struct SpooledBodyTests {

@@ -2,6 +2,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// Requests that are suspended while a reload changes pools and routes.

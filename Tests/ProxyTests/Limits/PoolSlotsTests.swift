@@ -7,6 +7,7 @@ import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// The pool-wide `max_connections` limit.

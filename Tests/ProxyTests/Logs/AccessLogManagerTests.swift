@@ -7,6 +7,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Logs
 @testable import Proxy
 

@@ -1,4 +1,5 @@
 import Balancing
+import Base
 import HTTPWire
 import Logs
 import NIOCore

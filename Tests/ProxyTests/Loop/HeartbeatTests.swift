@@ -7,6 +7,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// The liveness check behind the systemd watchdog.

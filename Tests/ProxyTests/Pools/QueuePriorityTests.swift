@@ -4,6 +4,7 @@ import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import ConfigurationReader
 @testable import EventLoops
 @testable import Proxy
 

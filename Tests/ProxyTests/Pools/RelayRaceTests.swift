@@ -2,6 +2,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import EventLoops
 @testable import Proxy
 

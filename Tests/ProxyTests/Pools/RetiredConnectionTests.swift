@@ -3,6 +3,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// An HTTP/2 backend that sends GOAWAY after a fixed number of requests per connection.

@@ -1,6 +1,7 @@
 import EventLoops
 import FastCGI
 import NIOCore
+import TestGenerators
 import TestSupport
 
 /// A simulated backend connection that responds in whichever protocol the node uses.

@@ -1,4 +1,5 @@
 import EventLoops
+import TestGenerators
 import TestSupport
 
 /// A simulated HTTP/1.1 or HTTP/2 client that checks its responses.

@@ -1,3 +1,4 @@
+import TestGenerators
 import TestSupport
 import TestTraits
 import Testing

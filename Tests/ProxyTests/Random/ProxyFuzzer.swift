@@ -1,6 +1,8 @@
 import Balancing
+import Base
 import EventLoops
 import NIOConcurrencyHelpers
+import TestGenerators
 import TestSupport
 
 @testable import ApusConfiguration

@@ -1,3 +1,4 @@
+import Base
 import Glibc
 import Logging
 import NIOCore
@@ -7,6 +8,7 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import EventLoops
 @testable import Proxy
 

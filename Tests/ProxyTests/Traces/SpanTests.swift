@@ -3,6 +3,7 @@ import Testing
 import Tracing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// Tracing of exchanges, without sockets.

@@ -6,6 +6,7 @@ import Testing
 
 @testable import ApusConfiguration
 @testable import ClientLimits
+@testable import ConfigurationReader
 @testable import Routing
 
 @Suite struct CompiledVariableMapsTests {

@@ -3,6 +3,7 @@ import Base
 import TestSupport
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Routing
 
 /// A structured test request from which the bytes are generated.

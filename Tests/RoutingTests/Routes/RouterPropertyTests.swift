@@ -3,6 +3,7 @@ import TestSupport
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Routing
 
 @Suite struct RouterPropertyTests {

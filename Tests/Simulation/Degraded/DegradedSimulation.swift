@@ -6,6 +6,7 @@ import Health
 
 @testable import ApusConfiguration
 @testable import Backends
+@testable import ConfigurationReader
 
 /// Sends a scenario's requests through ``DegradedNode``s to simulated backends.
 ///

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Balancing
+import Base
 import ClusterLimits
 import Gossip
 import Logging

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 import EventLoops
 import Glibc
 package import NIOCore

@@ -1,5 +1,6 @@
 package import ApusConfiguration
 import Balancing
+import Base
 import Gossip
 
 /// An immutable list of a pool's backends, with the data derived from it.

@@ -1,5 +1,6 @@
-package import ApusConfiguration
+import ApusConfiguration
 package import Balancing
+package import Base
 import Gossip
 package import Health
 import NIOConcurrencyHelpers

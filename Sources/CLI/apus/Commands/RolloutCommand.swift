@@ -1,8 +1,10 @@
 import ApusConfiguration
 import ArgumentParser
 import Base
+import ConfigurationReader
 import Control
 import Glibc
+import Node
 import Rollouts
 import Terminal
 
@@ -222,7 +224,7 @@ struct RolloutCommand: ParsableCommand {
 extension ConfigurationBundle {
     /// Bundles a file and its dependencies, or prints the error and exits with 1.
     fileprivate static func loadOrExit(_ path: String) throws -> Self {
-        do throws(BundleError) {
+        do throws(RolloutSource.Failure) {
             return try Self(path: path, in: HostConfigurationEnvironment(maxFileSize: limits.size))
         } catch {
             Console.printError(TextSanitizer.sanitize("apus: \(error.message)"))

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 import Glibc
 
 /// A process that listens on a port, according to /proc.

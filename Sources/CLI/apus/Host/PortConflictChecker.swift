@@ -1,4 +1,6 @@
 import ApusConfiguration
+import Base
+import ConfigurationReader
 import Glibc
 
 /// Checks whether a node could bind an address now, and identifies the process that holds it.

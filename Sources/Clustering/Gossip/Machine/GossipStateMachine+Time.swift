@@ -137,6 +137,7 @@ extension GossipStateMachine {
         var outdatedMembers: [OutdatedMember] = []
         for slot in memberTable.slotsSortedByMemberName where !isHiddenFromClusterView(memberSlot: slot) {
             let entry = memberTable.entries[slot]
+            // This node, in slot 0, stays in its own view whatever version it was built with.
             if slot > 0, let outdated = OutdatedMember(entry) {
                 if entry.isLive { outdatedMembers.append(outdated) }
                 continue

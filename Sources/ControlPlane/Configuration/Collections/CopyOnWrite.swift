@@ -5,21 +5,21 @@
 package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked Sendable {
     /// The heap storage, which is mutated in place only while uniquely referenced.
     @usableFromInline
-    final class Box {
+    package final class Box {
         @usableFromInline
-        var value: Value
+        package var value: Value
 
         @inlinable
         init(_ value: Value) { self.value = value }
     }
 
     @usableFromInline
-    var box: Box
+    package var box: Box
 
-    init(_ value: Value) { box = Box(value) }
+    package init(_ value: Value) { box = Box(value) }
 
     @inlinable
-    var value: Value {
+    package var value: Value {
         _read { yield box.value }
         _modify {
             if !isKnownUniquelyReferenced(&box) { box = Box(box.value) }
@@ -32,20 +32,4 @@ package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked S
 
     @inlinable
     package static func == (one: Self, other: Self) -> Bool { one.box === other.box || one.value == other.value }
-}
-
-/// Interns recently parsed values, so that equal ones share memory.
-struct RecentValueInterner<Value: Equatable & Sendable> {
-    /// The number of recent values to keep.
-    private static var capacity: Int { 32 }
-
-    /// The interned values, most recently used first.
-    private var values: [CopyOnWrite<Value>] = []
-
-    /// Replaces a value with an equal, recently used one.
-    mutating func intern(_ value: inout CopyOnWrite<Value>) {
-        if let index = values.firstIndex(of: value) { value = values.remove(at: index) }
-        values.insert(value, at: 0)
-        if values.count > Self.capacity { values.removeLast() }
-    }
 }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import NIOHTTP1
 
 /// Decides which requests an admin API address accepts.

@@ -1,5 +1,5 @@
-package import ApusConfiguration
-import Base
+import ApusConfiguration
+package import Base
 import Glibc
 import NIOCore
 

@@ -1,4 +1,5 @@
-package import ApusConfiguration
+import ApusConfiguration
+package import Base
 package import Statistics
 
 /// A blocking client for a node's admin API, used by the CLI.

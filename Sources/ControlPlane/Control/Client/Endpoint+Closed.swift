@@ -1,4 +1,5 @@
-package import ApusConfiguration
+import ApusConfiguration
+import Base
 import Glibc
 
 extension Endpoint {

@@ -1,5 +1,5 @@
 package import ApusConfiguration
-import Base
+package import Base
 package import Logging
 package import NIOCore
 import ServiceLifecycle

@@ -1,4 +1,5 @@
-package import ApusConfiguration
+import ApusConfiguration
+package import Base
 import Glibc
 
 /// A failure of the admin, health or metrics server, which is fatal to the node.

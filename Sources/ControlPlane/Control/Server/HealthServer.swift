@@ -1,4 +1,5 @@
-package import ApusConfiguration
+import ApusConfiguration
+package import Base
 package import Logging
 package import NIOCore
 import ServiceLifecycle

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 extension Endpoint {
     /// Parses an address in the format of ``text``, or returns nil if it is malformed or the port is not 1 to 65535.

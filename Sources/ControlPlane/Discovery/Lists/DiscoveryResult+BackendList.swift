@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension DiscoveryResult<BackendListEntry> {
     /// Parses a backend list, reporting the first error.

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Builds a pool's backend list from the configuration, service discovery and operator overrides.
 ///

@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Base
 import Caching
+import ConfigurationReader
 import Control
 import Gossip
 import Logging

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+package import ConfigurationReader
 import Discovery
 import NIOConcurrencyHelpers
 import Rollouts

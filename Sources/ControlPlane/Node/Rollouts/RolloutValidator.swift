@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 import Discovery
 import EventLoops
 import Glibc

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 import HTTPWire
 
 /// Reads the head that a route sends to its backend: what belongs in the key, and whether it has credentials.

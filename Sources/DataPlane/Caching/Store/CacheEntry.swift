@@ -1,4 +1,5 @@
-package import ApusConfiguration
+import ApusConfiguration
+package import Base
 import HTTPWire
 import Synchronization
 

@@ -1,4 +1,4 @@
-package import ApusConfiguration
+package import Base
 package import NIOCore
 
 extension Endpoint {
@@ -6,16 +6,6 @@ extension Endpoint {
         switch address {
         case .v4, .v6: self = .ip(address.ipAddress ?? "", port: address.port ?? 0)
         case .unixDomainSocket: self = .unix(address.pathname ?? "")
-        }
-    }
-
-    /// The endpoint that health checks of this backend address connect to.
-    package func redirected(to target: HealthCheck.Target?) -> Endpoint {
-        switch (self, target) {
-        case (_, .address(let address)?): address
-        case (.ip(let host, _), .port(let port)?): .ip(host, port: port)
-        case (.host(let name, _), .port(let port)?): .host(name, port: port)
-        default: self
         }
     }
 

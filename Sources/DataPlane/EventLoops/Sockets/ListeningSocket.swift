@@ -1,4 +1,4 @@
-package import ApusConfiguration
+package import Base
 import Glibc
 package import NIOCore
 package import Systemd

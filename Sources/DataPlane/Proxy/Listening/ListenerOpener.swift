@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Base
 import Certificates
 import EventLoops
 import Glibc

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 import HTTPWire
 package import Logs
 

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Base
 import Routing
 
 /// Counts failed requests, TCP connections and UDP sessions by cause until ``FailureLogger`` logs them.

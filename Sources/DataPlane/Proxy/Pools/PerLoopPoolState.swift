@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Backends
 import Balancing
+import Base
 import EventLoops
 import Health
 import NIOCore

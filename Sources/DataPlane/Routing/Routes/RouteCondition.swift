@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 import HTTPWire
 
 /// A condition of an HTTP route, in the order of evaluation.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import HTTPWire
 
 /// The context in which a template is used, which determines how variables are escaped.

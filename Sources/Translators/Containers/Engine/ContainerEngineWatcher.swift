@@ -1,5 +1,5 @@
-package import ApusConfiguration
 import Base
+package import ConfigurationReader
 package import Discovery
 import Synchronization
 

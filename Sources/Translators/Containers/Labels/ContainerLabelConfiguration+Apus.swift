@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Apus labels, which mirror configuration keys: `apus.pool.health_check.path`.
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension ContainerLabelConfiguration {
     /// Makes all routes respond 503 if the container's Apus labels lack an access restriction that its Traefik labels have.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension ContainerLabelConfiguration {
     /// Traefik's conventional entry point names, which map to the default listener if no listener has the same name.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// The routes and pools that a container's labels define.
 struct ContainerLabelConfiguration {

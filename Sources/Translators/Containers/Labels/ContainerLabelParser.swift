@@ -1,4 +1,5 @@
 package import ApusConfiguration
+package import ConfigurationReader
 
 /// Parses Apus and Traefik container labels.
 package struct ContainerLabelParser: Sendable {

@@ -1,4 +1,5 @@
-import ApusConfiguration
+import Base
+import ConfigurationReader
 
 extension ContainerReplicaGroup {
     /// Labels that name the network by which a container is reached.

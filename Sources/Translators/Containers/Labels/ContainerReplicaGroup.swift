@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Replicas of one service, which become backends of the same pools.
 struct ContainerReplicaGroup {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension ContainerTranslator {
     /// The maximum number of validation passes.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Builds the routes and pools that the labels of one service's containers define.
 ///

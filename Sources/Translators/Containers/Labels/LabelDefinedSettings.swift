@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Route or pool settings that remember which label set each key.
 struct LabelDefinedSettings {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Keeps plaintext requests from bypassing a Traefik HTTP router's access control by matching an HTTPS router.
 ///

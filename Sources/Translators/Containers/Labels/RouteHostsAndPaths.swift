@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// The hosts and paths that a route from container labels matches, used to detect overlapping routes.
 struct RouteHostsAndPaths {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension TraefikMiddlewareChain {
     /// The middleware types that decide who may send requests, including those that Apus cannot apply.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension TraefikMiddlewareChain {
     /// Maps options of Traefik's `headers` middleware to the response header that each sets to the label's value.

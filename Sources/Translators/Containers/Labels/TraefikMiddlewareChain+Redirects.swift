@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension TraefikMiddlewareChain {
     /// A redirect status that preserves the request method, as in Traefik.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Translates a Traefik router's middlewares into the settings of one of the Apus routes that its rule expands to.
 struct TraefikMiddlewareChain {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Orders the routes of all containers on one listener by the priorities of their Traefik routers.
 ///
@@ -226,7 +227,7 @@ extension LabelDefinedRoute {
         else { return }
         labelSettings.replaceValue(
             at: ["match", "path_regex"],
-            with: .text(StringMatchPattern.escaped(prefix) + "/(.*)")
+            with: .text(RegexEscaper.escaped(prefix) + "/(.*)")
         )
         labelSettings.replaceValue(at: ["match", "path_prefix"], with: nil)
         traefikPathPrefix = prefix

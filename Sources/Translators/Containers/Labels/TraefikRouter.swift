@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// A Traefik router, which becomes one or more routes.
 struct TraefikRouter {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Parses a Traefik router rule, such as ``Host(`shop.example.com`) && PathPrefix(`/api`)``.
 struct TraefikRuleParser {
@@ -164,11 +165,11 @@ struct TraefikRuleParser {
     private static func parseMatcherRegex(_ text: String, defaultPlaceholderRegex: String) -> StringMatchPattern {
         var (whole, end) = ("", text.startIndex)
         for match in text.matches(of: placeholderRegex) {
-            whole += StringMatchPattern.escaped(String(text[end..<match.range.lowerBound]))
+            whole += RegexEscaper.escaped(String(text[end..<match.range.lowerBound]))
             whole += "(?:\(match.output.1.map(String.init) ?? defaultPlaceholderRegex))"
             end = match.range.upperBound
         }
         guard end > text.startIndex else { return StringMatchPattern(kind: .regexSearch, text: text) }
-        return StringMatchPattern(kind: .whole, text: whole + StringMatchPattern.escaped(String(text[end...])))
+        return StringMatchPattern(kind: .whole, text: whole + RegexEscaper.escaped(String(text[end...])))
     }
 }

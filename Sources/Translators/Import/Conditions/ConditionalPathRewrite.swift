@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// A conditional path rewrite in the source configuration.
 ///

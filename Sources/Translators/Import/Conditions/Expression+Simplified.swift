@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 extension ConditionExpression {
     /// The condition without the alternatives that require both a test and its negation, or nil if it has none.

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// A regex path rewrite, reduced to the simplest equivalent in Apus.
 struct SimplifiedPathRewrite {

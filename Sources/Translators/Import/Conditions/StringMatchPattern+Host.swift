@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 extension StringMatchPattern {
     /// Adapts patterns that match the full `Host` header to `match.host`, which excludes the port.

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports `jwt_authn`, whose rules select the requests that need a JWT and its provider.
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports listeners and their filters.
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Imports virtual hosts and their routes.
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Finds access control in the filters and fields that the importer does not read.
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Imports Envoy configuration files.
 final class EnvoyImporter {

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// A value in Envoy's configuration, which records the fields that the importer looks up.
 struct EnvoyValue {

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Parses HAProxy conditions, which combine named ACLs and anonymous ACLs in braces.
 struct HAProxyConditionParser {
@@ -320,7 +321,7 @@ struct HAProxyConditionParser {
     }
 
     private func pattern(_ value: String, matchMethod: String, ignoresCase: Bool) -> StringMatchPattern {
-        let text = StringMatchPattern.escaped(value)
+        let text = RegexEscaper.escaped(value)
         var pattern: StringMatchPattern
         switch matchMethod {
         case "beg": pattern = StringMatchPattern(kind: .prefix, text: value)

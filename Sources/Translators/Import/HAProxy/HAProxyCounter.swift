@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// A test of a stick table counter, such as `sc_http_req_rate(0) gt 20`.
 struct HAProxyCounter {

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates HAProxy format strings into Apus templates.
 enum HAProxyFormatTranslator {
@@ -164,7 +165,7 @@ enum HAProxyFormatTranslator {
         var source = fetch
         source.converters.removeLast()
         guard let name = variableName(of: source, maps) else { return nil }
-        let separator = StringMatchPattern.escaped(String(match.output.3))
+        let separator = RegexEscaper.escaped(String(match.output.3))
         let other = #"[^\#("^-]\\".contains(match.output.3) ? "\\" : "")\#(match.output.3)]"#
         // `word` treats consecutive separators as one.
         let (start, part, end) =

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates the health check options of an HAProxy backend into `health_check` settings.
 struct HAProxyHealthCheck {

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports stick rules, and cookies that several backends share.
 extension HAProxyImporter {

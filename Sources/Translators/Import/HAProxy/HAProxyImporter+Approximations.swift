@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Reports HAProxy lines whose translation is close but not exact.
 

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Imports the health checks and other rules that decide which servers may get traffic.
 

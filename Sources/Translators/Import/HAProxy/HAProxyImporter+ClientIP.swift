@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Imports `set-src`, which takes the client IP from a header.
 

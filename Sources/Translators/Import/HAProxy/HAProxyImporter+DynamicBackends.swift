@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Imports `use_backend` rules whose backend name is computed from the request.
 

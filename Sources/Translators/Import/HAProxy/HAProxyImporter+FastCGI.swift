@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports `use-fcgi-app` and its `fcgi-app` section.
 

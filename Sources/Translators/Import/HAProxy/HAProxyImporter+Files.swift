@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Finds certificates and other files as HAProxy does.
 extension HAProxyImporter {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // `frontend` and `listen` sections become listeners: one for each address.
 
@@ -180,7 +181,7 @@ extension HAProxyImporter {
             [StringMatchPattern(kind: path == uri ? .prefix : .exact, text: path)]
         )
         if let mark = uri.firstIndex(of: "?") {
-            let query: String = "^" + StringMatchPattern.escaped(String(uri[mark...].dropFirst()))
+            let query: String = "^" + RegexEscaper.escaped(String(uri[mark...].dropFirst()))
             let map: String = mapTranslator.generatedMaps.registerMap(
                 key: "${query}",
                 matching: query,

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Imports `backend` sections, and the servers of `listen` sections, as pools.
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // HAProxy's `dst_port` is the listening port, whereas `${port}` is the port that the client requested.
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports timeouts. HAProxy has none by default, and some timeouts fall back to others.
 

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Imports HAProxy configuration files.
 final class HAProxyImporter {

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates converters such as `map_beg(/etc/haproxy/paths.map)` into Apus maps.
 final class HAProxyMapTranslator {

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Imports `cache-use` and `cache-store`. A route caches only the requests for which HAProxy runs both.
 

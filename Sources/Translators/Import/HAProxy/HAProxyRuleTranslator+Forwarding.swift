@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Finds the rules on forwarding headers that matter only behind a trusted proxy.
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports conditions on whether a backend has any usable server. A `match` can only test that a pool is down.
 extension HAProxyRuleTranslator {

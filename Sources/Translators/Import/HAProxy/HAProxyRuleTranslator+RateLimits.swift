@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 extension HAProxyRuleTranslator {
     /// The rate limit of a rule that denies clients with too many requests; nil for other rules.

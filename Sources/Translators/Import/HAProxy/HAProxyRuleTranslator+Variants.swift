@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Apus has no conditional rules within a route, so each distinct condition splits a route in two.
 extension HAProxyRuleTranslator {

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// Translates a section's rules into routing steps.
 struct HAProxyRuleTranslator {

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// A sample fetch with converters, such as `path_beg` or `req.hdr(host),lower`: what an ACL compares.
 struct HAProxySampleFetch {

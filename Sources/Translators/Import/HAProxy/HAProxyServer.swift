@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// A backend server, parsed from an HAProxy `server` line.
 struct HAProxyServer {

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// The users of a `userlist`.
 struct HAProxyUserlist {

@@ -1,4 +1,5 @@
-package import ApusConfiguration
+package import Base
+import ConfigurationReader
 
 /// The machine that will run the imported configuration, with Apus installed from its system package.
 package struct DeploymentMachine: Sendable {

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Finds reads of the forwarding headers, whose values Apus replaces before routes, templates and maps see them.
 struct ForwardingHeaderFinder {

@@ -1,4 +1,5 @@
-import ApusConfiguration
+import Base
+import ConfigurationReader
 
 /// A rule that overwrites a forwarding header with the value that Apus sends by default.
 ///

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Apus configures client certificates per listener, but other proxies do so per virtual host. A generated map lets a
 // route require a certificate for only some hosts.

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// The `maps` entries that the importer generates for variables and conditions without a direct Apus equivalent.
 final class GeneratedVariableMaps {

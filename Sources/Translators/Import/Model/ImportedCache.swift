@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// A route's `cache` setting, with the requests that must not use it.
 ///

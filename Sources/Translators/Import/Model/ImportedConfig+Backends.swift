@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 extension ImportedConfig.Pool {
     /// Sets the backends, and merges those with the same address, which Apus would reject.

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Closes the pools and routes whose translation could send writes to a replica or admit a denied client.
 

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 extension ImportedConfig {
     /// Reports how Apus treats headers and paths differently, where that affects the imported routes.

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Handles certificates and other files that are missing on this host and would prevent loading.
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Completes the import: a configuration needs at least one listener, one pool and one backend.
 

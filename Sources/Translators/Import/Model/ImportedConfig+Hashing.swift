@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension ImportedConfig.Pool {
     /// Spreads the requests that lack the hash key, as other proxies do, by making the key a list.

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 extension ImportedConfig {
     /// Adds the maps that are referenced, directly or through other maps.

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 extension ImportedConfig {
     private static let maxNameServers: Int = 8

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Handles the paths that a protective regex matched in the source proxy, but misses in Apus.
 

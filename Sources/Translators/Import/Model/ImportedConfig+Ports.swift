@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // If a `server` has no port, HAProxy uses the destination port of the client's connection.
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 extension ImportedConfig {
     /// Removes the pool keys that have no effect because only TCP or UDP listeners use the pool.

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 extension ImportedConfig {
     /// The `trusted_headers` of a listener with `trusted_proxies`: the forwarding headers that the original relied on.

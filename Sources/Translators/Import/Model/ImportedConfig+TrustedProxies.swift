@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Handles downstream proxies that terminate TLS and send X-Forwarded-Proto. The proxy being imported trusts that header
 // from any client, whereas Apus requires `trusted_proxies`.

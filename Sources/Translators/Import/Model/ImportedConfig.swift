@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// The Apus configuration that an import builds.
 struct ImportedConfig {

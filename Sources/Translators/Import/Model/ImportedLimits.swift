@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// Names limits after their nginx zone or HAProxy stick table, so that routes share the buckets that they shared before.
 final class ImportedLimits {

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// A route in the generated configuration.
 struct ImportedRoute: Equatable {

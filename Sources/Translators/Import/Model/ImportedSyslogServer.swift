@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// A syslog server in the source configuration.
 struct ImportedSyslogServer {

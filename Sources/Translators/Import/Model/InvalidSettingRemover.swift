@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Removes settings that Apus would reject, so that the imported configuration loads.
 ///

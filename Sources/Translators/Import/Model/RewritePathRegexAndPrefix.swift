@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// The path regex and path prefix that an imported route's rewrite or redirect refers to.
 ///
@@ -36,11 +37,11 @@ extension ImportedRoute {
         switch match.path {
         case .regex(groups): break
         case .any: match.path = .regex(groups)
-        case .exact(let path): match.path = .regex("(?=(?:\(groups))$)\(RouteMatchBuilder.regex(forPath: path))")
+        case .exact(let path): match.path = .regex("(?=(?:\(groups))$)\(RegexEscaper.escapedPath(path))")
         case .prefix(let prefix):
-            match.path = .regex("(?=(?:\(groups))$)\(RouteMatchBuilder.regex(forPath: prefix))(?:/.*)?")
+            match.path = .regex("(?=(?:\(groups))$)\(RegexEscaper.escapedPath(prefix))(?:/.*)?")
         case .startsWith(let start):
-            match.path = .regex("(?=(?:\(groups))$)\(RouteMatchBuilder.regex(forPath: start)).*")
+            match.path = .regex("(?=(?:\(groups))$)\(RegexEscaper.escapedPath(start)).*")
         case .regex(let other): match.path = .regex("(?=(?:\(groups))$)(?:\(other))")
         }
     }
@@ -54,7 +55,7 @@ extension ImportedRoute {
         }
         guard newPrefix.hasSuffix("/") else {
             settings["rewrite.path"] = .text(newPrefix + "${1}")
-            return pathCaptures.captureRegex = RouteMatchBuilder.regex(forPath: oldPrefix) + "(.*)"
+            return pathCaptures.captureRegex = RegexEscaper.escapedPath(oldPrefix) + "(.*)"
         }
         settings["rewrite.path_prefix"] = .text(RouteMatchBuilder.withoutTrailingSlash(newPrefix))
         pathCaptures.replacedPrefix = oldPrefix
@@ -74,7 +75,7 @@ extension ImportedRoute {
     private mutating func preserveRewrite(ofStart start: String, asCaptureGroup number: Int, needsRegex: Bool) {
         let own: GeneratedRouteMatch.Path = .startsWith(RouteMatchBuilder.percentEncoded(start))
         guard let new = settings["rewrite.path_prefix"]?.text, match.path != own || needsRegex else { return }
-        let regex: String = RouteMatchBuilder.regex(forPath: start) + "(.*)"
+        let regex: String = RegexEscaper.escapedPath(start) + "(.*)"
         settings["rewrite.path_prefix"] = nil
         if case .exact(let path) = match.path {
             return settings["rewrite.path"] = .text(new + path.dropFirst(RouteMatchBuilder.percentEncoded(start).count))
@@ -109,7 +110,7 @@ extension ImportedRoute {
         case .startsWith(let start): prefix = rewrittenPrefix(start)
         case .exact(let whole): path = rewrittenPrefix(whole)
         case .regex(let expression):
-            let start = oldPrefix == "/" ? "" : RouteMatchBuilder.regex(forPath: oldPrefix)
+            let start = oldPrefix == "/" ? "" : RegexEscaper.escapedPath(oldPrefix)
             let groups = "\(start)/*(.*)"
             match.path = .regex("(?=(?:\(groups))$)(?:\(expression))")
             path = (new == "/" ? "" : RouteMatchBuilder.withoutTrailingSlash(new)) + "/${\(number)}"

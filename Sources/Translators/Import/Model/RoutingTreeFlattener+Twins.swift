@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Keeps a route open whose path differs from a protected one only in case, since a protection ignores case.
 

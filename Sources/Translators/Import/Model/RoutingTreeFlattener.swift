@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// Flattens routing steps into the routes of one listener.
 struct RoutingTreeFlattener {

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Replaces imported numbers that are out of range with the nearest valid ones, and reports each replacement.
 ///

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// The access logs of the servers in an `http` block; a *target* is the first argument of `access_log`.
 struct NginxAccessLogs {

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Finds nginx's predefined variables in strings, and translates tests on them into routing conditions.
 enum NginxBuiltinVariables {
@@ -183,7 +184,7 @@ enum NginxBuiltinVariables {
         let pattern =
             isRegex
             ? parseMatchPattern(expectedPattern, isHost: false)
-            : StringMatchPattern(kind: .whole, text: StringMatchPattern.escaped(expectedPattern))
+            : StringMatchPattern(kind: .whole, text: RegexEscaper.escaped(expectedPattern))
         let ignoresCase = pattern.ignoresCase || isMapKey && !isRegex
         // Map regexes are unanchored, as in nginx.
         let expression = (ignoresCase ? "(?i)" : "") + (isRegex ? pattern.text : "^\(pattern.text)$")

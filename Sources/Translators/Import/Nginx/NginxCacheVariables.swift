@@ -1,4 +1,5 @@
-import ApusConfiguration
+import Base
+import ConfigurationReader
 
 /// Translates the variables in nginx's cache keys and bypass conditions.
 struct NginxCacheVariables {

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates the condition of an nginx `if`.
 enum NginxConditionTranslator {

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// The path that nginx is processing: the request's original path, or the result of a `rewrite`.
 ///

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// States that the request paths below a prefix name the files below a directory.
 ///

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// An nginx `root` or `alias`, translated into a route's `files` settings.
 struct NginxDocumentRoot {

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// The `fastcgi` settings for a location with `fastcgi_pass`, which run no script that nginx would not.
 struct NginxFastCGILocation {

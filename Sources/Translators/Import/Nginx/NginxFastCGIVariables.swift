@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates the `fastcgi_param` directives of a location, and reports the variables that scripts get differently.
 struct NginxFastCGIVariables {

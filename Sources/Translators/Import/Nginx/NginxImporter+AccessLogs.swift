@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Imports `access_log`: one destination, or an output with conditions for each destination of a server.
 

@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Imports the nginx authentication directives, such as `auth_basic` and `auth_request`.
 

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Imports `proxy_cache`. The result never shares a response that nginx would not have shared.
 

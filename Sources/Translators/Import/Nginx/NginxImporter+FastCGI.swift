@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports `fastcgi_pass`.
 extension NginxImporter {

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Reports the differences from nginx that belong to no single directive.
 extension NginxImporter {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Imports logging and other process-wide nginx settings.
 

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Imports request and response headers.
 
@@ -322,7 +323,7 @@ extension NginxImporter {
         var types = (scope.lastDirective("charset_types")?.arguments).map { ["text/html"] + $0 } ?? usual
         // `text/javascript` is the current name of `application/javascript`.
         if types.contains("application/javascript") { types.append("text/javascript") }
-        let expression = "(" + types.map(StringMatchPattern.escaped).joined(separator: "|") + ")"
+        let expression = "(" + types.map(RegexEscaper.escaped).joined(separator: "|") + ")"
         return ["replace": ["content-type": ["regex": .text(expression), "with": .text("${1}; charset=\(charset)")]]]
     }
 }

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // nginx selects a location again for a directory's index file. Apus serves the file with the directory's route.
 

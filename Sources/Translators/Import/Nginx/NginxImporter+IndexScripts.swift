@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Apus never looks for scripts on disk, so the directories with an index script get their routes at import time.
 extension NginxImporter {

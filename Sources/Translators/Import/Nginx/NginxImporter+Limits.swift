@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Imports rate limits and per-client concurrency limits.
 extension NginxImporter {

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // nginx follows every symbolic link, whereas Apus needs the directories outside a root in `files.links`.
 extension NginxImporter {

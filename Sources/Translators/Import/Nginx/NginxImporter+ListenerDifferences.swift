@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // nginx applies some directives per server or location, whereas Apus has one value per listener.
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Orders the routes of locations, and reports where nginx's search for a location differs.
 

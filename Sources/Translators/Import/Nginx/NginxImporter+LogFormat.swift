@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Imports `log_format`.
 

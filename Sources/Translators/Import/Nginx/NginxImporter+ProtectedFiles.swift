@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports the `internal` locations from which backends have files sent with X-Accel-Redirect.
 extension NginxImporter {

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // Imports response settings: error pages, compression, and Location and cookie rewriting.
 

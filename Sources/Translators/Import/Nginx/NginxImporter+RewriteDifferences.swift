@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 // nginx runs directives one after the other on a changing request. An Apus route sees only the original request.
 

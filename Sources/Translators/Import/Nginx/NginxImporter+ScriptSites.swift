@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports the locations with static files whose index file or `try_files` fallback is a script.
 extension NginxImporter {

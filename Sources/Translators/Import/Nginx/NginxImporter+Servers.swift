@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Merges servers that share an address into one listener with routes by host.
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports the settings of proxy routes.
 

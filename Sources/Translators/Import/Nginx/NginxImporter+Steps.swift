@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Translates `server`, `location` and `if` blocks into routing steps.
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Imports the `stream` block (TCP and UDP proxying).
 

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Routes requests for /path on servers that have a location /path/.
 

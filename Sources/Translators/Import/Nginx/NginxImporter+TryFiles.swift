@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 // Imports `try_files`, and error pages that stand in for missing files.
 

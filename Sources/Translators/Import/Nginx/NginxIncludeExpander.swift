@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// Parses nginx files and replaces each `include` with the directives of its files.
 struct NginxIncludeExpander {

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// A parsed `location` directive.
 struct NginxLocation {

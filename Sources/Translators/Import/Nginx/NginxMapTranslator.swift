@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates `map` and `geo` blocks into Apus maps.
 enum NginxMapTranslator {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Translates `valid_referers`.
 enum NginxRefererTranslator {
@@ -28,10 +29,10 @@ enum NginxRefererTranslator {
             return StringMatchPattern(kind: .whole, text: "\(start).*(?:\(name.drop { "~*".contains($0) })).*")
         }
         let parts = name.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-        var host = StringMatchPattern.escaped(parts[0].hasPrefix(".") ? String(parts[0].dropFirst()) : parts[0])
+        var host = RegexEscaper.escaped(parts[0].hasPrefix(".") ? String(parts[0].dropFirst()) : parts[0])
         host = host.replacing("\\*", with: "[^/:]+")
         if parts[0].hasPrefix(".") { host = "(?:[^/:]+\\.)?" + host }
-        let path = parts.count == 2 ? "/" + StringMatchPattern.escaped(parts[1]) + ".*" : "(?:/.*)?"
+        let path = parts.count == 2 ? "/" + RegexEscaper.escaped(parts[1]) + ".*" : "(?:/.*)?"
         return StringMatchPattern(kind: .whole, text: "\(start)\(host)(?::[0-9]+)?\(path)")
     }
 }

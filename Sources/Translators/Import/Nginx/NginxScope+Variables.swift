@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 // Built-in variables whose meaning depends on other directives.
 extension NginxScope {

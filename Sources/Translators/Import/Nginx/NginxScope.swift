@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// The context of an nginx block: its directives, those of enclosing blocks, and variables.
 struct NginxScope {

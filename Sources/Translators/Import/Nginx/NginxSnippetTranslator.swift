@@ -1,5 +1,5 @@
-package import ApusConfiguration
 import Base
+package import ConfigurationReader
 
 /// Translates standalone nginx snippets, such as those in Ingress annotations.
 ///

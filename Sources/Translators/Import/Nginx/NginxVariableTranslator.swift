@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates strings with nginx variables into Apus templates.
 struct NginxVariableTranslator {

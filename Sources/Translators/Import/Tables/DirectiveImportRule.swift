@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Specifies how a directive is imported.
 ///

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// Specifies how each HAProxy configuration keyword is imported.
 enum HAProxyKeywordTable {

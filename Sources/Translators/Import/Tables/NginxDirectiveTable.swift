@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Specifies how each nginx directive is imported.
 enum NginxDirectiveTable {

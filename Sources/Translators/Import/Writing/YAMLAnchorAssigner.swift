@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// Assigns YAML anchors to long values that several routes share.
 struct YAMLAnchorAssigner {

@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// The order of YAML keys in the generated configuration.
 enum YAMLKeyOrder {

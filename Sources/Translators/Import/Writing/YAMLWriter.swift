@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 
 /// Writes a configuration as readable YAML: flow style for small mappings, block style otherwise.
 struct YAMLWriter {

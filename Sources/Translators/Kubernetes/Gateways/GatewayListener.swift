@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// A Gateway listener and its validation errors.
 struct GatewayListener {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Translates the filters and timeouts of a rule.
 extension GatewayRouteBuilder {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Translates the `matches` of a Gateway API route rule.
 extension GatewayRouteBuilder {
@@ -33,7 +34,7 @@ extension GatewayRouteBuilder {
         } else if let service = call.service {
             match[call.method == nil ? "path_prefix" : "path"] = "/\(service)\(call.method.map { "/\($0)" } ?? "")"
         } else {
-            let regex = "/[^/]+/\(call.method.map(StringMatchPattern.escaped) ?? "[^/]+")"
+            let regex = "/[^/]+/\(call.method.map(RegexEscaper.escaped) ?? "[^/]+")"
             match["path_regex"] = .text(regex)
             // Routes are ordered by their original path. The placeholder `*` sorts this method-only gRPC match after
             // rules that name a service and before catch-all rules.

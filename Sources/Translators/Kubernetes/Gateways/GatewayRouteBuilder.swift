@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates one Gateway API route into routes and pools.
 ///

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Translates Gateways and their routes into configuration fragments and statuses.
 ///

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// A Gateway that Apus serves, with its listeners, attached routes and status.
 final class ManagedGateway {

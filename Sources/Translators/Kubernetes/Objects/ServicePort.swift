@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// A port of a Service, whose endpoints are the backends of pools.
 struct ServicePort: Hashable, Sendable {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 import Import
 
 /// The `auth-tls-*` annotations of an Ingress, which apply to all paths of its hosts.

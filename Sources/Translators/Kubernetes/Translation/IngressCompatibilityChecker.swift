@@ -1,5 +1,6 @@
 package import ApusConfiguration
 import Base
+import ConfigurationReader
 import FoundationEssentials
 
 /// Checks Ingress manifests offline, by translating them as a node with the chart's default settings would.

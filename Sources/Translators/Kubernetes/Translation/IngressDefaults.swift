@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 import Import
 
 /// The defaults for all Ingresses from the ingress-nginx ConfigMap.

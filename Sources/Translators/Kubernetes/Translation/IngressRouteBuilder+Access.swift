@@ -1,5 +1,5 @@
-import ApusConfiguration
 import Base
+import ConfigurationReader
 import Import
 
 /// The access rules and rate limits of an Ingress.

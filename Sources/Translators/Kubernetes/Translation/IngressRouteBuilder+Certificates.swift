@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 extension IngressRouteBuilder {
     /// Adds the certificates of the Ingress's `tls` entries, or the hosts to order certificates for.

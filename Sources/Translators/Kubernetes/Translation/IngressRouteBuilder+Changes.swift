@@ -1,4 +1,4 @@
-import ApusConfiguration
+import ConfigurationReader
 import Import
 
 /// Translates the annotations that modify requests and responses.

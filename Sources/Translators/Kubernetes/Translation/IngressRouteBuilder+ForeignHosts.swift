@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Handles the rules for hosts that another namespace owns.
 extension IngressRouteBuilder {

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// Translates the annotations that change a host's TLS handshake.
 extension IngressRouteBuilder {

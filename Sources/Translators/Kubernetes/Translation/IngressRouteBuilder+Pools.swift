@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 import Import
 
 /// Builds the pools for the Services of an Ingress and its canary.

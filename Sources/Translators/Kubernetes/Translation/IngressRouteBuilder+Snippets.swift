@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 import Import
 
 /// Applies the request headers and redirects of the Ingress's snippets and the ConfigMap's.
@@ -76,9 +77,9 @@ extension IngressRouteBuilder {
                 (own, path.text)
             } else if path.kind == .exact {
                 // A regex ranks like a prefix, which an exact path of the same length would precede.
-                (StringMatchPattern.escaped(path.text), path.text + "$")
+                (RegexEscaper.escaped(path.text), path.text + "$")
             } else {
-                (StringMatchPattern.escaped(prefix) + "(?:/.*)?", prefix.isEmpty ? "/" : prefix)
+                (RegexEscaper.escaped(prefix) + "(?:/.*)?", prefix.isEmpty ? "/" : prefix)
             }
         // The redirect's regex comes first, so that its groups keep their numbers.
         let both: String = "(?=(?:\(regex))\\z)\(location)"

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 import Import
 
 /// Translates one Ingress into routes, pools and certificates, by the rules of ingress-nginx.
@@ -314,7 +315,7 @@ final class IngressRouteBuilder {
         // A wildcard in an Ingress hostname matches exactly one DNS label.
         if host.hasPrefix("*.") {
             match["headers.host.regex"] = .text(
-                "(?i)[^.]+\(StringMatchPattern.escaped(String(host.dropFirst())))\\.?(?::[0-9]*)?"
+                "(?i)[^.]+\(RegexEscaper.escaped(String(host.dropFirst())))\\.?(?::[0-9]*)?"
             )
         }
         return match
@@ -334,7 +335,7 @@ final class IngressRouteBuilder {
         // on the host.
         let isWritten =
             managedIngress.enablesRegexPaths || path.kind == .stringPrefix && hostSettings.namespaceUsesRegexPaths
-        let body = isWritten ? path.text : StringMatchPattern.escaped(path.text)
+        let body = isWritten ? path.text : RegexEscaper.escaped(path.text)
         if asRegex || path.kind == .stringPrefix && !path.isCatchAll {
             let regex = "\(asRegex ? "(?i)" : "")(?:\(body)).*"
             match["path_regex"] = .text(regex)

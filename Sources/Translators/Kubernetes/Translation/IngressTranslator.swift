@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import ConfigurationReader
 
 /// Translates all served Ingresses into configuration fragments.
 ///

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import ConfigurationReader
 
 /// The Apus configuration translated from one Ingress, from all Gateway API objects, or from the ConfigMap and default
 /// certificate.

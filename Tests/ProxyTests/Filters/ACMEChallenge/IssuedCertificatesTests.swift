@@ -1,3 +1,4 @@
+import Base
 import Cryptography
 import NIOCore
 import NIOEmbedded
@@ -8,6 +9,7 @@ import Testing
 
 @testable import ApusConfiguration
 @testable import Certificates
+@testable import ConfigurationReader
 @testable import Proxy
 @testable import Routing
 

@@ -5,6 +5,7 @@ import NIOCore
 import TestSupport
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import EventLoops
 @testable import Proxy
 

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import EventLoops
 @testable import Proxy
 

@@ -3,6 +3,7 @@ import Glibc
 import TestSupport
 
 @testable import ApusConfiguration
+@testable import ConfigurationReader
 @testable import Proxy
 
 /// A node with the HTTP pools `app`, `other` and `down`, the FastCGI pool `php`, an auth service and a directory.

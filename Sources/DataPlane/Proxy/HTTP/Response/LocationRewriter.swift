@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Base
 import HTTPWire
 import NIOCore
 import Routing

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Base
 import EventLoops
 import HTTPWire
 import NIOCore

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import EventLoops
 import HTTPWire
 import NIOCore
