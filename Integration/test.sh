@@ -39,6 +39,7 @@ run_tests() {
 # Tests with sockets mostly wait, and have timeouts. The other tests are CPU-bound, so they run concurrently at the lowest priority, and
 # their output is printed last. SocketsTrait limits how many test functions run at once, and the options below also limit their cases.
 SOCKETS='^(Node|Protocol|Proxy|Backends|EventLoops|Control|Discovery|Logs|Systemd|apus)Tests\.'
+SOCKETS+='|Tests\.(BlockingQueue|ContainerEngineWatcher|Ticker|TypedResourceWatch)Tests/'
 log "building the tests; SwiftPM counts the steps below"
 swift build "${DEBUG_FLAGS[@]}" --build-tests
 TESTS=$DEBUG_PRODUCTS/apusPackageTests.xctest

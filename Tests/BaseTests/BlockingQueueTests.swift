@@ -1,8 +1,9 @@
 import Base
 import Dispatch
+import TestTraits
 import Testing
 
-@Suite(.timeLimit(.minutes(25))) struct BlockingQueueTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct BlockingQueueTests {
     private final class WatchedFile: ReloadableFromFiles {
         let changeTracker: FileChangeTracker
 

@@ -1,10 +1,11 @@
 import Synchronization
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Base
 
-@Suite(.timeLimit(.minutes(25))) struct TickerTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct TickerTests {
     private final class Counter: Sendable {
         private let count = Atomic(0)
         var value: Int { self.count.load(ordering: .relaxed) }
