@@ -421,7 +421,7 @@ prepare_debug_build() {
     DEBUG_FLAGS=(
         --package-path "$APUS_ROOT" --scratch-path "$directory" --disable-index-store -Xswiftc -gnone -Xcc -g0
         -Xswiftc -whole-module-optimization -Xswiftc -disable-batch-mode -Xswiftc -no-emit-module-separately-wmo
-        -Xswiftc -num-threads -Xswiftc 2
+        -Xswiftc -num-threads -Xswiftc 2 -Xswiftc -use-ld=lld
     )
     DEBUG_PRODUCTS=$(swift build "${DEBUG_FLAGS[@]}" --show-bin-path)
     # Package.swift reads this.
