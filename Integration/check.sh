@@ -5,7 +5,8 @@
 #   Integration/check.sh NAME...          runs the named steps and groups, with the builds that they need
 #   Integration/check.sh --list NAME...   lists the steps that would run
 #
-# A change must pass the group `ci`, and a release must also pass `release`. The group `long` has all steps that are not in `ci`.
+# Each step is in `ci`, which a change must pass, in `extended`, which GitHub also runs for each change, or in `long`. A release must pass
+# `ci` and `release`, which covers `extended` and a part of `long`.
 #
 #   APUS               the program to check; default: built from this repository
 #   APUS_DEB           its package, for the long checks; default: built from APUS
@@ -66,7 +67,7 @@ case ${1---list} in
     --list) LISTS=yes NAMES=("${@:2}") ;;
     *) LISTS='' NAMES=("$@") ;;
 esac
-if ((${#NAMES[@]} == 0)); then NAMES=(ci long); fi
+if ((${#NAMES[@]} == 0)); then NAMES=(ci extended long); fi
 for name in "${NAMES[@]}"; do
     [[ -n $name && $STEP_NAMES${GROUP_NAMES# } == *" $name "* ]] || die "no step or group is named $name; Integration/check.sh lists them"
     SELECTED+="$name "

@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [tests, swift-simulations, checks, deployment]
+        group: [tests, swift-simulations, checks, deployment, extended]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

@@ -15,56 +15,63 @@
 # shellcheck source-path=SCRIPTDIR source=../support/revisions.sh
 source "$APUS_ROOT/Integration/support/revisions.sh"
 
-ci_steps() {
-    # Shorter than the checks' defaults, but long enough to reveal a leak of a few bytes per request.
-    local short_load=APUS_CHECK_SECONDS=${APUS_CHECK_SECONDS:-5}
+# Shorter than the checks' defaults, but long enough to reveal a leak of a few bytes per request.
+SHORT_LOAD=APUS_CHECK_SECONDS=${APUS_CHECK_SECONDS:-5}
 
+# The steps of .ci/run. It must stay short, so a new check belongs here only if it finds many faults for its time.
+ci_steps() {
     task linters lint background_step "The style of all files, and the generated references" .ci/lint
     check layouts lint background_step "Linux struct layouts, compared with the system headers"
-    check publish checks background_step "What a release publishes, and in which order"
     task compose:setup deployment background_step "Builds the compose suite and its base image" Integration/compose.sh --prepare
     task release-build build release_step "Builds the program that the checks run" build_release
     task debug-build tests background_step "Builds the Swift tests" build_tests_when_idle
     # These checks mostly wait, so they run in parallel. The longest ones start first.
     task package deployment background_step "Builds the package: lintian, sizes and the default configuration" check_package
     part tutorial deployment "Getting started, as printed; part of package"
-    check aging checks background_step "Memory growth and long timers, over weeks of a fake clock"
     check cluster checks background_step "Load sharing, overrides, node failures, partitions and attacks" \
         "APUS_PARTITION_SECONDS=${APUS_PARTITION_SECONDS:-20}"
-    check growth checks background_step "That memory grows at most in proportion to an input's size"
-    check acme checks background_step "Automatic certificates in a cluster, against Pebble"
-    check real checks background_step "Load, large transfers, TLS, WebSockets, sticky cookies, TCP and UDP on one node" "$short_load"
+    check real checks background_step "Load, large transfers, TLS, WebSockets, sticky cookies, TCP and UDP on one node" "$SHORT_LOAD"
     check rollouts checks background_step "Configuration rollouts under load"
-    check kubernetes checks background_step "The Ingress controller, against a real API server"
-    check http3 checks background_step "HTTP/3 with curl, Chromium, aioquic and gtlsclient"
-    check discovery checks background_step "Backends from DNS, files and URLs"
     check sockets checks background_step "Instances that share listening sockets"
-    check gateways checks background_step "Gateway API, against a real API server" own
-    check healthy checks background_step "That healthy workloads raise no lasting problem or alert"
-    check dashboard checks background_step "The dashboard, apus top, and the Grafana and alert queries"
-    check bans checks background_step "Bans, apus tail and the top lists in a cluster" "$short_load"
     check manual checks background_step "The commands in the README and the manual"
-    check access checks background_step "The manual's authentication examples"
     check import checks background_step "Imported nginx, HAProxy and Envoy files, against their originals"
-    check openid checks background_step "OIDC logins and sessions in a cluster"
-    check peers checks background_step "Unusual HTTP messages, compared with nginx and HAProxy"
-    check grpc checks background_step "gRPC calls and their balancing"
-    check crashes checks background_step "Fatal signals, and the report after a restart"
-    check fastcgi checks background_step "FastCGI with php-fpm, compared with nginx"
-    check handover checks background_step "Backend connections shared between threads"
-    check http-versions checks background_step "Random requests in all HTTP versions on a lossy network"
-    check leaving checks background_step "How connections end at a drain, a shutdown or a lost address"
-    check php-recipes checks background_step "The manual's PHP recipes"
-    check remote-files checks background_step "Static files on a hung file server"
     check schema checks background_step "The configuration's JSON Schema"
-    check shortages checks background_step "Lack of descriptors, memory, disk space or file access"
-    check sites checks background_step "Reloads and costs with 1,000 sites, each with a file and a log"
     check stored-state checks background_step "State files of every release, and disk faults"
-    check demo checks background_step "That the demo responds to every request"
     check demo:debug tests exclusive_step "The demo in the debug build, as the README runs it" APUS=
     task swift-tests tests exclusive_step "The tests of every module" Integration/test.sh
-    check limits checks exclusive_step "Costs at eight of the documented limits" --short
-    task compose:core deployment exclusive_step "Five scenarios of the compose suite" run_core_scenarios
+    task compose:scale-out deployment exclusive_step "One scenario of the compose suite" run_scenarios scale-out
+}
+
+# GitHub runs these for each change. The group `release` has them too, with the whole compose suite in place of its four scenarios.
+extended_steps() {
+    check publish release background_step "What a release publishes, and in which order"
+    check aging release background_step "Memory growth and long timers, over weeks of a fake clock"
+    check growth release background_step "That memory grows at most in proportion to an input's size"
+    check acme release background_step "Automatic certificates in a cluster, against Pebble"
+    check kubernetes release background_step "The Ingress controller, against a real API server"
+    check http3 release background_step "HTTP/3 with curl, Chromium, aioquic and gtlsclient"
+    check discovery release background_step "Backends from DNS, files and URLs"
+    check gateways release background_step "Gateway API, against a real API server" own
+    check healthy release background_step "That healthy workloads raise no lasting problem or alert"
+    check dashboard release background_step "The dashboard, apus top, and the Grafana and alert queries"
+    check bans release background_step "Bans, apus tail and the top lists in a cluster" "$SHORT_LOAD"
+    check access release background_step "The manual's authentication examples"
+    check openid release background_step "OIDC logins and sessions in a cluster"
+    check peers release background_step "Unusual HTTP messages, compared with nginx and HAProxy"
+    check grpc release background_step "gRPC calls and their balancing"
+    check crashes release background_step "Fatal signals, and the report after a restart"
+    check fastcgi release background_step "FastCGI with php-fpm, compared with nginx"
+    check handover release background_step "Backend connections shared between threads"
+    check http-versions release background_step "Random requests in all HTTP versions on a lossy network"
+    check leaving release background_step "How connections end at a drain, a shutdown or a lost address"
+    check php-recipes release background_step "The manual's PHP recipes"
+    check remote-files release background_step "Static files on a hung file server"
+    check shortages release background_step "Lack of descriptors, memory, disk space or file access"
+    check sites release background_step "Reloads and costs with 1,000 sites, each with a file and a log"
+    check demo release background_step "That the demo responds to every request"
+    check limits release exclusive_step "Costs at eight of the documented limits" --short
+    task compose:core scenarios exclusive_step "Four more scenarios of the compose suite" \
+        run_scenarios upgrade deaths uneven-front nothing-ready
 }
 
 # Every week, GitHub runs one job for each group that comes first on a line here.
@@ -138,7 +145,7 @@ long_steps() {
 # Prints the names of the steps that a step needs: prerequisites NAME GROUPS
 prerequisites() {
     case $1 in
-        tutorial | compose:core) echo package ;;
+        tutorial | compose:scale-out | compose:core) echo package ;;
         mixed-cluster) echo upgrade ;;
     esac
     if [[ $2 == long,* ]]; then echo peer-packages; fi
@@ -152,7 +159,7 @@ prerequisites() {
 # Calls a function with NAME GROUPS RUNNER PURPOSE COMMAND... for each step: each_step FUNCTION
 each_step() {
     local VISITOR=$1 MAIN_GROUP
-    for MAIN_GROUP in ci long; do "${MAIN_GROUP}_steps"; done
+    for MAIN_GROUP in ci extended long; do "${MAIN_GROUP}_steps"; done
 }
 
 task() {

@@ -50,16 +50,14 @@ build_package() {
 # Builds the package without APUS, as users do; the build finds that the program is up to date. Then follows the tutorial with it.
 check_package() {
     rm -rf .build-deb
-    # At the default level, compressing the packages takes most of this step.
-    env --unset=APUS DPKG_DEB_COMPRESSOR_LEVEL=1 Integration/checks/package/check.sh &&
-        Integration/checks/tutorial/check.sh .build-deb/apus_*.deb
+    env --unset=APUS Integration/checks/package/check.sh && Integration/checks/tutorial/check.sh .build-deb/apus_*.deb
 }
 
-# Uses the package that check_package has built.
-run_core_scenarios() {
+# Uses the package that check_package has built: run_scenarios SCENARIO...
+run_scenarios() {
     local package
     package=$(find "$APUS_ROOT/.build-deb" -maxdepth 1 -name 'apus_*.deb' | grep .)
-    APUS_DEB=$package Integration/compose.sh scale-out upgrade deaths uneven-front nothing-ready
+    APUS_DEB=$package Integration/compose.sh "$@"
 }
 
 build_tests() {

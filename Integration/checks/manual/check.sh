@@ -326,7 +326,7 @@ is_run_elsewhere() {
         *Integration/check.sh* | *Integration/checks/upgrade/check.sh* | *Integration/soak.sh*) ;;
         # Measurements, which take too long.
         *Integration/bench* | *Integration/checks/limits/check.sh* | *Integration/checks/kubernetes/check.sh*) ;;
-        # Steps of .ci/run, documented with their measurement options.
+        # Steps of the group `extended`, documented with their measurement options.
         *Integration/checks/openid/check.sh* | *Integration/checks/bans/check.sh*) ;;
         *) return 1 ;;
     esac
