@@ -23,6 +23,8 @@ enum NginxHAProxyVariableHints {
     static func findNginxOrHAProxyVariables(in text: String, hasCaptureGroups: Bool) -> [(
         written: String, name: String
     )] {
+        // Most values have neither character, which spares them the slow searches for substrings.
+        guard text.utf8.contains(where: "$%".utf8.contains) else { return [] }
         guard text.contains("%[") || text.replacing("${", with: "").contains("$") else { return [] }
         let dollars = text.matches(of: compiledOnce(#/\$([A-Za-z0-9_]+)/#)).compactMap { match -> (String, String)? in
             equivalentVariable(ofNginx: String(match.output.1), hasCaptureGroups: hasCaptureGroups).map {

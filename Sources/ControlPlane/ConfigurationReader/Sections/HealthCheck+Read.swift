@@ -15,8 +15,9 @@ extension HealthCheck {
         let type = section.keyword("type") ?? "http"
         check.kind = readKind(section, type: type)
         for (key, types) in typesByKey where !types.contains(type == "fastcgi" ? "http" : type) {
+            guard let field = section.field(key) else { continue }
             let names: String = DiagnosticFormatter.joinedWithOr(types).replacing(" or ", with: " and ")
-            section.field(key)?.reportError("applies only to checks of type \(names); remove it or change 'type'")
+            field.reportError("applies only to checks of type \(names); remove it or change 'type'")
         }
         if type != "grpc" {
             section.field("service")?.reportError("applies only to checks of type grpc; remove it or add type: grpc")

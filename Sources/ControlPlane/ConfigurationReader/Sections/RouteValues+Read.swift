@@ -28,7 +28,10 @@ extension Route.Host {
             return nil
         }
         if !written.utf8.allSatisfy({ $0 < 0x80 }) { return fail("write an international name in its xn-- form") }
-        if let list = DiagnosticFormatter.suggestedYAMLList(for: written) { return fail("write a list: \(list)") }
+        let hasSeparator: Bool = written.utf8.contains { $0 <= UInt8(ascii: " ") || ",;".utf8.contains($0) }
+        if hasSeparator, let list = DiagnosticFormatter.suggestedYAMLList(for: written) {
+            return fail("write a list: \(list)")
+        }
         let text = written.lowercased()
         if text.hasPrefix("[") {
             guard text.hasSuffix("]") else { return fail("leave the port out; requests match on any port") }
