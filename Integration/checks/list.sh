@@ -30,8 +30,6 @@ ci_steps() {
     part tutorial deployment "Getting started, as printed; part of package"
     check cluster checks background_step "Load sharing, overrides, node failures, partitions and attacks" \
         "APUS_PARTITION_SECONDS=${APUS_PARTITION_SECONDS:-20}"
-    check real checks background_step "Load, large transfers, TLS, WebSockets, sticky cookies, TCP and UDP on one node" "$SHORT_LOAD"
-    check rollouts checks background_step "Configuration rollouts under load"
     check sockets checks background_step "Instances that share listening sockets"
     check manual checks background_step "The commands in the README and the manual"
     check import checks background_step "Imported nginx, HAProxy and Envoy files, against their originals"
@@ -48,6 +46,8 @@ extended_steps() {
     check aging release background_step "Memory growth and long timers, over weeks of a fake clock"
     check growth release background_step "That memory grows at most in proportion to an input's size"
     check acme release background_step "Automatic certificates in a cluster, against Pebble"
+    check real release background_step "Load, large transfers, TLS, WebSockets, sticky cookies, TCP and UDP on one node" "$SHORT_LOAD"
+    check rollouts release background_step "Configuration rollouts under load"
     check kubernetes release background_step "The Ingress controller, against a real API server"
     check http3 release background_step "HTTP/3 with curl, Chromium, aioquic and gtlsclient"
     check discovery release background_step "Backends from DNS, files and URLs"
