@@ -71,6 +71,8 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default 32, as nginx's documentation suggests; enough for a few thousand requests per second at 10 ms each.
         package var maxIdleConnections: Int
+        /// Whether `keepalive` is set, and so applies even to a backend that takes one connection at a time.
+        package var hasExplicitKeepalive: Bool
         package var timeouts: Timeouts
         /// Limits for the queue in which requests wait while every usable backend is at `max_connections`.
         package var queue: Queue
@@ -143,7 +145,7 @@ package struct Pool: Sendable, Equatable {
             hashKey: HashKey = .clientIP,
             healthCheck: HealthCheck? = nil,
             passiveHealth: PassiveHealth? = .defaults,
-            maxIdleConnections: Int = 32,
+            maxIdleConnections: Int? = nil,
             timeouts: Timeouts = .defaults,
             queue: Queue = .defaults,
             isRequiredForReadiness: Bool = false,
@@ -154,7 +156,8 @@ package struct Pool: Sendable, Equatable {
             self.hashKey = hashKey
             self.healthCheck = healthCheck
             self.passiveHealth = passiveHealth
-            self.maxIdleConnections = maxIdleConnections
+            self.maxIdleConnections = maxIdleConnections ?? 32
+            self.hasExplicitKeepalive = maxIdleConnections != nil
             self.timeouts = timeouts
             self.queue = queue
             self.isRequiredForReadiness = isRequiredForReadiness

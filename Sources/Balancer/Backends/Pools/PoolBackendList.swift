@@ -36,6 +36,8 @@ package final class PoolBackendList: Sendable {
     package let usesClusterWideLoad: Bool
     /// Whether the pool or any backend has a `max_connections`, so that a request may have to wait.
     package let hasConnectionLimits: Bool
+    /// The indices of the backends that keep no idle connection, which would block the requests of other nodes.
+    package let singleConnectionBackends: Set<Int>
     /// Whether passive health checks may eject a backend.
     let canEjectBackends: Bool
     /// The rules for which request failures lead to ejecting or health-checking a backend; nil if the pool can do neither.
@@ -67,6 +69,13 @@ package final class PoolBackendList: Sendable {
         self.usesClusterWideLoad =
             isClustered && (policy.usesPeerCounts || hasConnectionLimits || pool.maxConnections != nil)
         self.hasConnectionLimits = hasConnectionLimits || pool.maxConnections != nil
+        self.singleConnectionBackends =
+            isClustered && !pool.hasExplicitKeepalive
+            ? Set(
+                configuredBackends.indices.filter {
+                    pool.maxConnections == 1 || configuredBackends[$0].maxConnections == 1
+                }
+            ) : []
         // A pool's only backend is never ejected.
         let canEject = policy.ejects && configuredBackends.count > 1
         self.canEjectBackends = canEject

@@ -21,7 +21,9 @@ extension Pool {
         pool.readBackends(section, dynamicListName: list)
         pool.readHealthCheck(section)
         pool.passiveHealth = section.field("passive_health").map(PassiveHealth.read) ?? .defaults
-        pool.maxIdleConnections = section.integer("keepalive") ?? pool.maxIdleConnections
+        if let count = section.integer("keepalive") {
+            (pool.maxIdleConnections, pool.hasExplicitKeepalive) = (count, true)
+        }
         if let timeouts = section.section("timeouts") {
             pool.timeouts.connect = timeouts.duration("connect") ?? pool.timeouts.connect
             pool.timeouts.response = timeouts.duration("response") ?? pool.timeouts.response

@@ -199,6 +199,11 @@ final class Exchange {
         }
     }
 
+    /// Whether the backend may know the user by the connection, as with NTLM.
+    var usesConnectionAuth: Bool {
+        self.extras?.usesConnectionBasedAuth == true || self.connection.pinnedConnections != nil
+    }
+
     /// Returns the backend to which NTLM or similar authentication has pinned the client, if any.
     func pinnedBackend(in pool: PerLoopPoolState) -> PerLoopBackendState? {
         pool.mayHavePerClientOrHostConnections ? self.connection.pinnedConnections?.pinnedBackend(in: pool) : nil

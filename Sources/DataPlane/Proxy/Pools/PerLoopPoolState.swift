@@ -266,7 +266,11 @@ final class PerLoopPoolState: @unchecked Sendable {
 
     /// Returns whether one more connection may stay idle, within `max_connections` and the node's limit.
     func acquireIdlePermit(at backend: PerLoopBackendState) -> Bool {
-        (!self.hasConnectionLimits || self.spareConnections(at: backend) >= 0) && self.worker.idleBudget.tryAcquire()
+        if self.hasConnectionLimits {
+            let isSingle: Bool = backend.indexInPool.map(self.backendList.singleConnectionBackends.contains) ?? false
+            guard !isSingle, self.spareConnections(at: backend) >= 0 else { return false }
+        }
+        return self.worker.idleBudget.tryAcquire()
     }
 
     /// How many more connections the backend's `max_connections` allows this node to open.

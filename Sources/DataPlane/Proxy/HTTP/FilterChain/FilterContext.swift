@@ -123,9 +123,7 @@ struct FilterContext {
     var backendEndpoint: Endpoint? { self.exchange.backend?.shared.endpoint }
 
     /// Whether the backend may know the user by the connection, as with NTLM.
-    var usesConnectionAuth: Bool {
-        self.exchange.extras?.usesConnectionBasedAuth == true || self.exchange.connection.pinnedConnections != nil
-    }
+    var usesConnectionAuth: Bool { self.exchange.usesConnectionAuth }
 
     /// Whether a request or response head has the pool's `sticky.app_header`, which acts like a cookie.
     func hasSessionHeader(_ head: UnsafeRawBufferPointer) -> Bool {

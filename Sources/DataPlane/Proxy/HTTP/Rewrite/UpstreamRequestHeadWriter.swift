@@ -35,7 +35,7 @@ enum UpstreamRequestHeadWriter {
                 clientAddress: UnsafeRawBufferPointer(address),
                 via: snapshot.settings.viaHeader?[exchange.version].bytes ?? UnsafeRawBufferPointer(""),
                 fallbackHost: UnsafeRawBufferPointer(""),
-                closesBackendConnection: pool.settings.maxIdleConnections == 0 && upgrade == nil
+                closesBackendConnection: upgrade == nil && self.closesConnection(of: exchange, pool)
             )
             rewrite.maxForwards = maxForwards
             rewrite.loopToken = ForwardingLoopGuard.loopToken(of: snapshot, pool)
@@ -132,5 +132,14 @@ enum UpstreamRequestHeadWriter {
         output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenRequestSize(rewrite)) {
             parser.writeRewrittenRequestHead(rawHead, rewrite, into: $0)
         }
+    }
+
+    /// Whether no backend's connection would be kept, so that the backend should close first and spare the node's ports.
+    private static func closesConnection(of exchange: Exchange, _ pool: PerLoopPoolState) -> Bool {
+        if pool.settings.maxIdleConnections == 0 { return true }
+        guard pool.hasConnectionLimits else { return false }
+
+        let single: Set<Int> = pool.backendList.singleConnectionBackends
+        return !single.isEmpty && single.count == pool.backendList.backends.count && !exchange.usesConnectionAuth
     }
 }
