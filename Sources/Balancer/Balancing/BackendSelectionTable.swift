@@ -293,7 +293,7 @@ package final class BackendSelectionTable: Sendable {
         } ? .awaitingShare : .full
     }
 
-    /// Whether a backend has free slots beyond this node's approximate share.
+    /// Whether a backend has free slots beyond this node's share.
     package func mayGetShare(ofBackend index: Int) -> Bool {
         targetSharesView != nil && inFlightCount(ofBackend: index) < loads[index].fullAt.load(ordering: .relaxed)
     }

@@ -73,7 +73,7 @@ final class ConnectionLimitCoordinator {
     func heartbeat(now: Microseconds) {
         for member in members {
             updateReachability(of: member, now: now)
-            member.link.heartbeat(now: now)
+            member.link.scheduleImmediateSend()
         }
         context.unreachableMembers = members.filter { !$0.isReachable }.map(\.identity)
         if !context.unreachableMembers.isEmpty { dueAtHeartbeat.formUnion(table.allocators.keys) }

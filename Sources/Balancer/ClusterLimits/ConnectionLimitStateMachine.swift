@@ -20,6 +20,7 @@ package final class ConnectionLimitStateMachine {
     package let context: LimitContext = LimitContext()
     private var localIdentity: MemberIdentity?
     private var membershipHash: Int = 0
+    private var memberCount: Int = 1
     /// The coordinator of the cluster's connection limits if it runs on this node, otherwise nil.
     private var coordinator: ConnectionLimitCoordinator?
     private var coordinatorLink = CoordinatorLink<ConnectionSlotClaim>(packetInterval: 0, now: 0)
@@ -30,8 +31,6 @@ package final class ConnectionLimitStateMachine {
     private var keysBySlots: [ConnectionSlotQuota: UInt64] = [:]
     private var lastSlotClaimID: Int = 0
     private var nextHeartbeatAt: Microseconds = 0
-    /// The limit whose claim is repeated to measure stalls, and when that is due next.
-    private var probe: (limitKey: UInt64, at: Microseconds)?
     private var output = Output()
 
     package init() {}
@@ -42,7 +41,6 @@ package final class ConnectionLimitStateMachine {
             ? .max
             : min(
                 nextHeartbeatAt,
-                probe?.at ?? .max,
                 coordinatorLink.nextPacketDeadline,
                 coordinator?.nextPacketAt ?? .max
             )
@@ -102,8 +100,23 @@ package final class ConnectionLimitStateMachine {
         if coordinatorIdentity != nil { coordinatorLink.send(ConnectionSlotClaim(), forLimit: key, priority: .urgent) }
     }
 
-    /// Reports a connection limit's usage to the coordinator after its queued requests or slots in use have changed.
-    package func reportUsageToCoordinator(of limit: LocalConnectionLimit) {
+    /// Reports the usage of limits after their waiters or slots in use have changed.
+    ///
+    /// A waiter must need a slot of only one of the limits, as with the backends of a pool.
+    package func reportUsage(ofAlternatives limits: [LocalConnectionLimit], now: Microseconds) {
+        let patience: Microseconds = LimitTiming.heartbeatInterval + coordinatorLink.patience
+        let wasOverdue: [Bool] = limits.map(\.request.isOverdue)
+        SlotRequest.plan(for: limits, memberCount: memberCount, patience: patience, now: now)
+
+        for (limit, wasOverdue) in zip(limits, wasOverdue) {
+            reportUsageToCoordinator(of: limit)
+            if limit.request.isOverdue != wasOverdue, limit.access != .open {
+                output.changedLimitKeys.insert(limit.limitKey)
+            }
+        }
+    }
+
+    private func reportUsageToCoordinator(of limit: LocalConnectionLimit) {
         guard coordinatorIdentity != nil else { return limit.slots.stopEnforcingQuota() }
         let isEnforced: Bool = approximateLimitReason != .coordinatorUnreachable
         limit.publishQuotaAndReportUsage(isEnforced: isEnforced, over: &coordinatorLink)
@@ -134,11 +147,11 @@ package final class ConnectionLimitStateMachine {
             )
             coordinator = oldest == local ? ConnectionLimitCoordinator(context: context, now: now) : nil
             (memberSessionID, coordinatorSessionID) = (memberSessionID + 1, 0)
-            // A coordinator with long stalls is declared dead and returns again and again, so its stalls are remembered.
-            coordinatorLink = CoordinatorLink(packetInterval: 0, stalls: coordinatorLink.stalls, now: now)
-            (probe, nextHeartbeatAt) = (nil, max(nextHeartbeatAt, now))
+            // A coordinator with long stalls is declared dead and returns again and again, so the lateness is kept.
+            coordinatorLink = CoordinatorLink(packetInterval: 0, lateness: coordinatorLink.lateness, now: now)
             updateAllLimits { if !isSuccession { $0.dropSlotQuota() } }
         }
+        memberCount = members.count
         membershipHash = Int(members.reduce(UInt64(0)) { $0 &+ XXH64.hash($1.name, seed: $1.epoch) } >> 32)
         if oldest != local {
             coordinatorLink.packetRateLimiter.tokenRefillInterval = LimitTiming.packetInterval(
@@ -173,7 +186,7 @@ package final class ConnectionLimitStateMachine {
             coordinatorSessionID = message.coordinatorSessionID
             coordinatorLink = CoordinatorLink(
                 packetInterval: coordinatorLink.packetRateLimiter.tokenRefillInterval,
-                stalls: coordinatorLink.stalls,
+                lateness: coordinatorLink.lateness,
                 now: coordinatorLink.peerClock.lastEchoedSendTime
             )
             updateAllLimits { limit in
@@ -194,42 +207,16 @@ package final class ConnectionLimitStateMachine {
     /// If the heartbeat interval has elapsed, sends heartbeats, checks for unreachable members and returns true.
     @discardableResult
     package func sendHeartbeatsIfDue(now: Microseconds) -> Bool {
-        sendProbeIfDue(now: now)
         guard now >= nextHeartbeatAt else { return false }
-        if coordinatorIdentity != nil, coordinator == nil {
-            coordinatorLink.recordDelay(since: nextHeartbeatAt, now: now)
-        }
         nextHeartbeatAt = now + LimitTiming.heartbeatInterval
         for limit in limitsByKey.values.filter({ $0.isRemovedFromConfiguration }) {
             if limit.slots.inUse == 0 { removeLimit(key: limit.limitKey) } else { reportUsageToCoordinator(of: limit) }
         }
         guard coordinatorIdentity != nil else { return false }
         updateApproximateLimitReason(now: now)
-        coordinatorLink.heartbeat(now: now)
-        reactToStalls(now: now)
+        coordinatorLink.scheduleImmediateSend()
         coordinator?.heartbeat(now: now)
         return true
-    }
-
-    /// Reports the limits that stalls have begun or ceased to harm, and probes the link while they might harm any.
-    ///
-    /// Ordinary packets are too few to show each stall, and heartbeats can fall into step with a CPU quota.
-    private func reactToStalls(now: Microseconds) {
-        let stalls: StallMeter = coordinatorLink.stalls
-        let changed: [LocalConnectionLimit] = limitsByKey.values.filter { $0.updateStalling(stalls) }
-        for limit in changed.sorted(by: { $0.slotClaimID < $1.slotClaimID }) {
-            reportUsageToCoordinator(of: limit)
-        }
-        let key: UInt64? = limitsByKey.values.lazy.filter { stalls.recurringDuration / 2 > $0.tolerableStallWait }
-            .map { $0.limitKey }.min()
-        probe = coordinator == nil ? key.map { ($0, probe?.at ?? now) } : nil
-    }
-
-    private func sendProbeIfDue(now: Microseconds) {
-        guard let (key, dueAt) = probe, now >= dueAt else { return }
-        coordinatorLink.recordDelay(since: dueAt, now: now)
-        limitsByKey[key]?.repeatClaim(over: &coordinatorLink)
-        probe = (key, now + coordinatorLink.minStall / 2)
     }
 
     private func updateApproximateLimitReason(now: Microseconds) {

@@ -7,8 +7,9 @@ import Gossip
 /// they use, and free slots go to the members whose waiters rank first. In both cases a member gets a slot only after
 /// its previous holder has confirmed giving it up.
 ///
-/// Members with a slow or broken link use approximate shares instead. The others then divide one such share for their
-/// whole group.
+/// A distant member keeps a share of the slots instead (``SlotShares``), and the others divide the rest in this way.
+///
+/// Unreachable members use approximate shares. The reachable ones then divide one such share for their whole group.
 final class ConnectionSlotAllocator {
     private final class MemberAllocation {
         let member: LimitCoordinatorMemberSession
@@ -20,6 +21,13 @@ final class ConnectionSlotAllocator {
         /// The number of connection slots that the coordinator plans to grant the member.
         var targetQuota: Int = 0
         var hasNewClaim: Bool = true
+        /// The slots that a distant member keeps.
+        var share: Int = 0
+        var peakDemand: (current: Int, previous: Int) = (0, 0)
+        /// Whether the member has a share or, if it is near, whether the shares leave any slots.
+        var isHolder: Bool = true
+        /// When the member became a holder, or else began to wait for that.
+        var placedAt: Microseconds = 0
 
         init(_ member: LimitCoordinatorMemberSession) { self.member = member }
 
@@ -27,6 +35,9 @@ final class ConnectionSlotAllocator {
         /// An upper bound on the number of connection slots that the member is using.
         var maxSlotsInUse: Int { max(claim.slotsInUse, claim.slotQuota, unconfirmedQuota) }
         var demand: Int { claim.slotsInUse + claim.waitingRequestCount }
+        var isWaiting: Bool { claim.waitingRequestCount > 0 }
+        var isDistant: Bool { claim.isCoordinatorRTTTooHigh }
+        var recentDemand: Int { max(peakDemand.current, peakDemand.previous) }
         var isNewestFirst: Bool { QueueRank.isNewestFirst(claim.oldestWaiterArrivalMicroseconds) }
         /// How much older the member's requests count in newest-first order, because of the slots that it holds.
         ///
@@ -42,6 +53,13 @@ final class ConnectionSlotAllocator {
             QueueRank.shift(claim.oldestWaiterArrivalMicroseconds, by: member.link.peerClock.peerToLocalClockOffset)
                 + handicap
         }
+
+        func place(turn: Microseconds, now: Microseconds) -> SlotShares.Place {
+            guard isWaiting else { return isHolder ? .idleHolder : .idle }
+            if isHolder { return now - placedAt < turn ? .newHolder : .busyHolder }
+            return claim.oldestWaiterArrivalMicroseconds == LimitTiming.lastInLine
+                ? .wantsMore : .waiting(since: placedAt)
+        }
     }
 
     private var allocations: [MemberAllocation] = []
@@ -49,10 +67,11 @@ final class ConnectionSlotAllocator {
     private var groupShare: ClusterConnectionLimitShare = ClusterConnectionLimitShare()
     /// Until when slots count as scarce, so that none are reserved for members that would be slow to return them.
     private var scarceUntil: Microseconds = 0
+    private var demandPeriodEnd: Microseconds = 0
 
     var isEmpty: Bool { allocations.isEmpty }
     var needsHeartbeat: Bool {
-        allocations.contains { $0.claim.waitingRequestCount > 0 || $0.claim.isCoordinatorRTTTooHigh }
+        allocations.contains { $0.isWaiting || $0.isDistant }
     }
 
     func record(_ claim: ConnectionSlotClaim, key: UInt64, of member: LimitCoordinatorMemberSession) {
@@ -91,46 +110,95 @@ final class ConnectionSlotAllocator {
     ///
     /// Reserving slots in advance starts only at a heartbeat, so that a busy limit does not change mode with every request.
     func allocateQuotas(_ context: LimitContext, isHeartbeat: Bool, now: Microseconds) {
-        let hasSlowMembers: Bool = allocations.contains { $0.member.isReachable && $0.claim.isCoordinatorRTTTooHigh }
-        var active: [MemberAllocation] = []
-        for account in allocations {
-            var grant: ConnectionSlotGrant = account.grant
-            grant.isLimitApproximate = account.claim.isCoordinatorRTTTooHigh
-            if account.member.isReachable, !grant.isLimitApproximate {
-                active.append(account)
-            } else {
-                account.targetQuota = 0
-                issue(grant, quota: 0, to: account)
-            }
+        for account in allocations where !account.member.isReachable {
+            (account.targetQuota, account.share) = (0, 0)
+            issue(account.grant, quota: 0, to: account)
         }
+
+        let active: [MemberAllocation] = allocations.filter { $0.member.isReachable }
         let inUse: Int = active.reduce(0) { $0 + $1.claim.slotsInUse }
         if isHeartbeat { groupShare.recordInFlightCountSentToPeers(inUse) }
         guard let (limit, fullAt) = groupLimit(of: active, context) else { return }
+
+        // The near members divide the slots that the shares leave.
+        let shared: Int = assignShares(to: active, limit: limit, now: now)
+        let near: [MemberAllocation] = active.filter { !$0.isDistant }
+        let freeSlots: Int = limit - shared - near.reduce(0) { $0 + $1.claim.slotsInUse }
         reservesSlotsInAdvance =
-            (reservesSlotsInAdvance || isHeartbeat) && reserveSlots(for: active, limit: limit, now: now)
-        if !reservesSlotsInAdvance, inUse + active.count > limit { scarceUntil = now + 10_000_000 }
+            (reservesSlotsInAdvance || isHeartbeat) && reserveSlots(for: near, limit: limit - shared, now: now)
+        if !reservesSlotsInAdvance, freeSlots < near.count { scarceUntil = now + 10_000_000 }
         let unserved: [MemberAllocation] =
-            reservesSlotsInAdvance ? [] : assignSlotsToWaiters(for: active, freeSlots: max(0, limit - inUse))
+            reservesSlotsInAdvance ? [] : assignSlotsToWaiters(for: near, freeSlots: freeSlots)
+
+        let isExhausted: Bool = shared > 0 ? freeSlots <= 0 : inUse >= fullAt
+        let isContested: Bool = active.count { $0.recentDemand > 0 } >= limit
         var maxSlotsInUse: Int = active.reduce(0) { $0 + $1.maxSlotsInUse }
         for account in active {
             var grant: ConnectionSlotGrant = account.grant
-            let isWaiting: Bool = account.claim.waitingRequestCount > 0
-            (grant.isLimitApproximate, grant.hasSlowMembers) = (false, hasSlowMembers)
-            // Tell only members with queued requests that the connection limit is full. Keep reporting it as full while
-            // freed slots go to other members' older requests, since toggling the status would cost two packets per
-            // member and request.
-            let staysFull: Bool =
-                grant.slotsUsedByOthers > 0 && isWaiting && !reservesSlotsInAdvance
-                && account.targetQuota == account.claim.slotsInUse
-            let isFull: Bool = staysFull || inUse >= fullAt && (isWaiting || grant.slotsUsedByOthers > 0)
-            grant.slotsUsedByOthers = isFull ? max(0, account.claim.limit - account.claim.slotsInUse) : 0
-            if isWaiting, !reservesSlotsInAdvance, account.targetQuota > 0 {
+            let isBlocked: Bool = isBlocked(account, isExhausted: isExhausted)
+            grant.access = isContested && !account.isHolder ? .taken : isBlocked && shared > 0 ? .slow : .open
+
+            // Idle slots in another member's share are worth waiting for, so they do not make the limit full.
+            let isFull: Bool = isBlocked && (shared == 0 || inUse >= fullAt)
+            let own: Int = account.isDistant ? account.share : account.claim.slotsInUse
+            grant.slotsUsedByOthers = isFull ? max(0, account.claim.limit - own) : 0
+
+            if account.isWaiting, !account.isDistant, !reservesSlotsInAdvance, account.targetQuota > 0 {
                 setCutoff(of: &grant, for: account, competitor: unserved.first { $0 !== account }, now: now)
             }
+
             maxSlotsInUse -= account.maxSlotsInUse
             issue(grant, quota: max(0, min(account.targetQuota, limit - maxSlotsInUse)), to: account)
             maxSlotsInUse += account.maxSlotsInUse
         }
+    }
+
+    /// Whether to tell a member that there is no slot beyond its quota for now.
+    ///
+    /// A near member is told only if it has queued requests. That lasts while freed slots go to other members' older
+    /// requests, since toggling the status would cost two packets per member and request.
+    private func isBlocked(_ account: MemberAllocation, isExhausted: Bool) -> Bool {
+        if account.isDistant { return account.share > 0 || account.demand > 0 }
+
+        let wasBlocked: Bool = account.grant.slotsUsedByOthers > 0 || account.grant.access != .open
+        let isPassedOver: Bool =
+            account.isWaiting && !reservesSlotsInAdvance && account.targetQuota <= account.claim.slotsInUse
+        return wasBlocked && isPassedOver || isExhausted && (account.isWaiting || wasBlocked)
+    }
+
+    /// Updates the shares of distant members from all members' recent demand, and returns their sum.
+    private func assignShares(to accounts: [MemberAllocation], limit: Int, now: Microseconds) -> Int {
+        if now >= demandPeriodEnd {
+            let isConsecutive: Bool = now < demandPeriodEnd + LimitTiming.demandPeriod
+            for account in allocations { account.peakDemand = (0, isConsecutive ? account.peakDemand.current : 0) }
+            demandPeriodEnd = now + LimitTiming.demandPeriod
+        }
+        for account in accounts {
+            account.peakDemand.current = max(account.peakDemand.current, min(account.demand, account.claim.limit))
+        }
+        guard accounts.contains(where: { $0.isDistant || $0.share > 0 || !$0.isHolder }) else { return 0 }
+
+        // A turn is long enough that a slot spends most of its time in use, not on its way to the next member.
+        let turn: Microseconds = 2 * accounts.reduce(0) { max($0, $1.member.link.patience) }
+        let claimants: [SlotShares.Claimant] = accounts.map {
+            SlotShares.Claimant(
+                demand: $0.recentDemand,
+                isDistant: $0.isDistant,
+                place: $0.place(turn: turn, now: now),
+                tieBreaker: XXH64.hash($0.member.identity.name, seed: $0.limitKey)
+            )
+        }
+        let shares: [Int] = SlotShares.divide(limit, among: claimants)
+        let shared: Int = shares.reduce(0, +)
+
+        for (account, share) in zip(accounts, shares) {
+            let isHolder: Bool = account.isDistant ? share > 0 : shared < limit
+            let keepsPlace: Bool = isHolder == account.isHolder && (isHolder || account.isWaiting)
+            if !keepsPlace { account.placedAt = now }
+            if account.isDistant || account.share > 0 { account.targetQuota = share }
+            (account.share, account.isHolder) = (share, isHolder)
+        }
+        return shared
     }
 
     /// Lets a member pass freed slots to those of its requests that rank before the first one waiting elsewhere.
@@ -158,18 +226,12 @@ final class ConnectionSlotAllocator {
         grant.requestArrivalCutoffMicroseconds = QueueRank.position(of: cutoff)
     }
 
-    /// Returns the part of the limit that the members with grants may use, or nil if there are none.
+    /// Returns the part of the limit that the reachable members may use, or nil if there are none.
     private func groupLimit(of active: [MemberAllocation], _ context: LimitContext) -> (share: Int, fullAt: Int)? {
         // The highest limit applies, so that a mistake in one node's configuration does not throttle the others.
         guard let limit = active.lazy.map({ $0.claim.limit }).max() else { return nil }
-        var others: [ReportedUsage] = context.unreachableMembers.compactMap {
+        let others: [ReportedUsage] = context.unreachableMembers.compactMap {
             context.reportedUsage(active[0].limitKey, $0)
-        }
-        for account in allocations where account.member.isReachable && account.claim.isCoordinatorRTTTooHigh {
-            others.append(
-                context.reportedUsage(account.limitKey, account.member.identity)
-                    ?? ReportedUsage(inFlight: account.claim.slotsInUse, isSaturated: true)
-            )
         }
         guard !others.isEmpty else { return (limit, limit) }
         let (share, fullAt): (Int, Int) = groupShare.localLimit(
@@ -208,8 +270,18 @@ final class ConnectionSlotAllocator {
     /// Assigns free connection slots by rank, and returns the members that still have queued requests, in order.
     private func assignSlotsToWaiters(for activeAllocations: [MemberAllocation], freeSlots: Int) -> [MemberAllocation] {
         for account in activeAllocations { account.targetQuota = account.claim.slotsInUse }
-        var freeSlots: Int = freeSlots
-        let waiting: [MemberAllocation] = activeAllocations.filter { $0.claim.waitingRequestCount > 0 }
+        // Slots beyond the limit go back as their requests end, first from the members that hold the most.
+        var excess: Int = -freeSlots
+        if excess > 0 {
+            for account in activeAllocations.sorted(by: { $0.targetQuota > $1.targetQuota }) {
+                let returned: Int = min(excess, account.targetQuota)
+                account.targetQuota -= returned
+                excess -= returned
+            }
+        }
+
+        var freeSlots: Int = max(0, freeSlots)
+        let waiting: [MemberAllocation] = activeAllocations.filter(\.isWaiting)
             .sorted {
                 ($0.priority.rawValue, $0.position, $0.member.identity) < (
                     $1.priority.rawValue, $1.position, $1.member.identity
@@ -227,20 +299,23 @@ final class ConnectionSlotAllocator {
     private func issue(_ grant: ConnectionSlotGrant, quota: Int, to allocation: MemberAllocation) {
         var grant: ConnectionSlotGrant = grant
         let previous: ConnectionSlotGrant = allocation.grant
+        let isReserved: Bool = reservesSlotsInAdvance || allocation.isDistant
         var priority: CoordinatorLink<ConnectionSlotGrant>.Priority = .low
         if quota != (allocation.isConfirmed ? allocation.claim.slotQuota : previous.slotQuota)
-            || previous.mayKeepIdleSlots != reservesSlotsInAdvance
+            || previous.mayKeepIdleSlots != isReserved
             || previous.sequenceNumber == 0
         {
             (grant.sequenceNumber, grant.slotQuota, grant.mayKeepIdleSlots) = (
-                previous.sequenceNumber + 1, quota, reservesSlotsInAdvance
+                previous.sequenceNumber + 1, quota, isReserved
             )
             allocation.unconfirmedQuota = max(allocation.unconfirmedQuota, quota)
             priority = .urgent
         } else if grant.priority != previous.priority {
             // Until the member hears of this, it passes its freed slots to the wrong priority.
             priority = .urgent
-        } else if allocation.hasNewClaim || grant.slotsUsedByOthers != previous.slotsUsedByOthers {
+        } else if allocation.hasNewClaim || grant.slotsUsedByOthers != previous.slotsUsedByOthers
+            || grant.access != previous.access
+        {
             priority = .normal
         }
         (allocation.grant, allocation.hasNewClaim) = (grant, false)

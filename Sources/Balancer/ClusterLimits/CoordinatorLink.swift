@@ -16,7 +16,11 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
 
     var peerClock: PeerClockEstimator
     var packetRateLimiter: SendBudget
-    private(set) var stalls: StallMeter
+    /// The microseconds by which packets and acknowledgments have been late, on average over about 10 s.
+    ///
+    /// It shows stalls of either end, as under a CPU quota.
+    private(set) var lateness: Double
+    private var lastReceivedAt: Microseconds?
     /// Whether all of the peer's connection limit records have been received at least once.
     private(set) var hasReceivedAllPeerRecords: Bool = false
     /// The changes that the peer has not acknowledged, oldest first, including any superseded by a later change to the
@@ -35,8 +39,8 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
     private var retransmitAt: Microseconds = .max
     private var retransmitCount: Int = 0
 
-    init(packetInterval: Microseconds, stalls: StallMeter = StallMeter(), now: Microseconds) {
-        self.stalls = stalls
+    init(packetInterval: Microseconds, lateness: Double = 0, now: Microseconds) {
+        self.lateness = lateness
         peerClock = PeerClockEstimator(now: now)
         packetRateLimiter = SendBudget(interval: packetInterval, burst: 32)
     }
@@ -55,23 +59,9 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
         now - peerClock.lastEchoedSendTime > LimitTiming.unreachableTimeout / 2
     }
 
-    /// The shortest delay that counts as a stall, which is more than the packet rate limit defers an acknowledgment.
-    var minStall: Microseconds { 20 * max(1_000, packetRateLimiter.tokenRefillInterval) }
-
-    /// Records that something due at `time` has not happened before now.
-    mutating func recordDelay(since time: Microseconds, now: Microseconds) {
-        if now - time > minStall { stalls.record(now - time, now: now) }
-    }
-
-    private mutating func recordAcknowledgmentDelay(now: Microseconds) {
-        if let sentAt = unacknowledgedSince { recordDelay(since: sentAt + peerClock.roundTrip, now: now) }
-    }
-
-    /// Schedules a packet, and updates ``stalls``, including one that has not ended yet.
-    mutating func heartbeat(now: Microseconds) {
-        recordAcknowledgmentDelay(now: now)
-        stalls.update(now: now)
-        scheduleImmediateSend()
+    /// How long a request should wait before a slot is moved over this link for it, since the slot is idle on its way.
+    var patience: Microseconds {
+        max(10_000, 4 * max(peerClock.smoothedRoundTrip, Int(lateness), packetRateLimiter.tokenRefillInterval))
     }
 
     mutating func scheduleImmediateSend() { nextSendAt = 0 }
@@ -95,9 +85,9 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
         -> [ConnectionSlotMessage<Incoming>
         .Entry]
     {
-        // A packet that is processed late shows a stall of this node, unless it was only reordered.
+        let offset: Microseconds = peerClock.peerToLocalClockOffset
         if peerClock.observe(message, now: now) {
-            recordDelay(since: message.sentAtMicroseconds + peerClock.peerToLocalClockOffset, now: now)
+            updateLateness(sentAt: message.sentAtMicroseconds + offset, now: now)
         }
         acknowledge(min(message.acknowledgedClaimOrGrantSequence, latestChangeVersion), now: now)
         if !message.entries.isEmpty {
@@ -115,6 +105,22 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
         return entries
     }
 
+    /// Adds a packet's delay to ``lateness``, weighted by the time since the previous packet.
+    ///
+    /// Both are capped, so that a single long pause counts for little.
+    private mutating func updateLateness(sentAt: Microseconds, now: Microseconds) {
+        guard let previous = exchange(&lastReceivedAt, with: now) else { return }
+
+        var dueAt: Microseconds = sentAt
+        if let unacknowledgedSince {
+            dueAt = min(dueAt, unacknowledgedSince + peerClock.roundTrip + LimitTiming.acknowledgmentDelay)
+        }
+
+        let delay: Microseconds = min(max(0, now - dueAt), 300_000)
+        let weight: Microseconds = min(now - previous, 300_000)
+        lateness += (Double(delay) - lateness) * Double(weight) / 10_000_000
+    }
+
     private mutating func acknowledge(_ version: Int, now: Microseconds) {
         guard version > acknowledgedChangeVersion else { return }
         if retransmitCount > 0, sentChangeVersion < latestChangeVersion { nextSendAt = 0 }
@@ -126,7 +132,6 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
         unacknowledgedChanges.removeFirst(count)
         retransmitAt = version < sentChangeVersion ? now + retransmitTimeout : .max
         if let awaited = awaitedAcknowledgment, version >= awaited.version { awaitedAcknowledgment = nil }
-        recordAcknowledgmentDelay(now: now)
         unacknowledgedSince = nil
     }
 

@@ -4,6 +4,6 @@ package enum InexactConnectionLimitReason: String, Sendable, CaseIterable {
     case coordinatorUnreachable = "coordinator_unreachable"
     /// An unreachable member's connection slots went to the other members, although it may still have requests in flight.
     case memberUnreachable = "member_unreachable"
-    /// The round-trip time to the limit coordinator is long compared with the duration of the pool's requests.
+    /// The coordinator runs 0.7.0, which grants no slots to distant members.
     case slowLink = "slow_link"
 }

@@ -17,15 +17,12 @@ final class LimitCoordinatorMemberSession {
 
     /// Whether the member would be slow to return slots that are reserved for it.
     var isSlowToRespond: Bool {
-        link.peerClock.roundTrip > LimitTiming.fastRoundTrip
-            || link.stalls.recurringWait > LimitTiming.harmlessStallWait
+        max(link.peerClock.roundTrip, Int(link.lateness)) > LimitTiming.fastRoundTrip
     }
 
     /// How far this member's requests may jump the cluster-wide queue to reuse a connection slot that the member has freed.
     ///
     /// A local request gets the slot if it arrived at most this long after the oldest request on another node. Strict
     /// FIFO order would leave the slot idle for a round trip while it moves between nodes.
-    var queueJumpTolerance: Microseconds {
-        max(10_000, 4 * link.peerClock.smoothedRoundTrip, 4 * link.packetRateLimiter.tokenRefillInterval)
-    }
+    var queueJumpTolerance: Microseconds { link.patience }
 }

@@ -8,10 +8,12 @@ package enum LimitTiming {
     ///
     /// Detection takes up to one more heartbeat interval, so a failure delays requests by less than a second.
     package static let unreachableTimeout: Microseconds = 800_000
-    /// The round-trip time to the coordinator that always counts as fast enough for exact limits.
+    /// The delay of a link up to which a member never counts as distant.
     static let fastRoundTrip: Microseconds = 5_000
-    /// The mean wait for stalls that always counts as short enough for exact limits.
-    static let harmlessStallWait: Microseconds = 2_500
+    /// A member's share follows its highest demand in the current and the previous period of this length.
+    static let demandPeriod: Microseconds = 1_000_000
+    /// The arrival time with which a claim yields to all other waiters.
+    static let lastInLine: Microseconds = 1 << 51
     /// How long an acknowledgment is delayed so that it can be piggybacked on another packet.
     static let acknowledgmentDelay: Microseconds = 2_000
     /// The maximum cluster size for exact connection limits, beyond which heartbeats would use much of the allowed

@@ -19,25 +19,27 @@ package final class LocalConnectionLimit {
     ///
     /// It stays registered with the coordinator until its last request ends.
     package var isRemovedFromConfiguration: Bool = false
+    var request: SlotRequest = SlotRequest()
     var slotClaimID: Int = 0
     var serverKey: Int = 0
     private var grant = ConnectionSlotGrant()
     private var slotQuota: Int = 0
     private var lastClaim = ConnectionSlotClaim()
 
-    /// Whether this node or the coordinator stalls too much for requests of this duration to wait for grants.
-    private var isStalling: Bool = false
-
     init(limitKey: UInt64, slots: ConnectionSlotQuota, maxConnections: Int) {
         (self.limitKey, self.slots, self.maxConnections) = (limitKey, slots, maxConnections)
     }
 
-    /// Whether the connection limit is only approximately enforced, because a member's latency to the coordinator is
-    /// too high.
+    /// Whether the coordinator leaves a distant member to its approximate share.
     package var isEnforcedApproximately: Bool { grant.isLimitApproximate || grant.hasSlowMembers }
 
     /// Whether all connection slots of this limit are known to be in use across the cluster.
     package var isFull: Bool { slots.inUse + grant.slotsUsedByOthers >= maxConnections }
+
+    /// The slots that this node holds, counting one if it can get them without taking another member's last.
+    var heldSlots: Int { access == .taken ? 0 : max(1, slotQuota) }
+
+    var access: ConnectionSlotGrant.Access { grant.access }
 
     func apply(_ newGrant: ConnectionSlotGrant) {
         guard newGrant.claimID == slotClaimID else { return }
@@ -49,25 +51,10 @@ package final class LocalConnectionLimit {
     /// connection limit.
     func resetForNewCoordinatorSession() {
         (grant.sequenceNumber, grant.slotsUsedByOthers, lastClaim) = (0, 0, ConnectionSlotClaim())
+        grant.access = .open
     }
 
     func dropSlotQuota() { (slotQuota, grant.mayKeepIdleSlots) = (0, false) }
-
-    /// The mean wait for stalls above which exactness costs too much, because slots are idle for as long when they move.
-    var tolerableStallWait: Microseconds {
-        smoothedRequestDuration > 0 ? max(LimitTiming.harmlessStallWait, smoothedRequestDuration / 20) : .max
-    }
-
-    /// Decides with hysteresis whether stalls rule out grants, and returns whether that has changed.
-    func updateStalling(_ stalls: StallMeter) -> Bool {
-        let wait: Microseconds = isStalling ? 2 * stalls.meanWait : stalls.recurringWait
-        return exchange(&isStalling, with: wait > tolerableStallWait) != isStalling
-    }
-
-    /// Sends the last claim again, only to have it acknowledged.
-    func repeatClaim(over link: inout CoordinatorLink<ConnectionSlotClaim>) {
-        link.send(lastClaim, forLimit: limitKey, priority: .urgent)
-    }
 
     /// Publishes this node's connection quota to the event loops, and reports its usage to the coordinator if needed.
     func publishQuotaAndReportUsage(isEnforced: Bool, over link: inout CoordinatorLink<ConnectionSlotClaim>) {
@@ -77,15 +64,19 @@ package final class LocalConnectionLimit {
             let cutoff: Microseconds = rankCutoff
             let hasEligibleWaiter: Bool = queuedRequests.map { $0.firstRank <= cutoff } ?? false
             if !grant.mayKeepIdleSlots, !hasEligibleWaiter { slotQuota = min(slotQuota, slots.inUse) }
-            let selectionLimit: Int = max(0, maxConnections - grant.slotsUsedByOthers)
+            let room: Int = max(0, maxConnections - grant.slotsUsedByOthers)
+            let share: Int = grant.access == .open ? room : min(slotQuota, room)
             claim.slotsInUse = slots.enforce(
                 quota: slotQuota,
                 rankCutoff: grant.mayKeepIdleSlots ? .max : cutoff,
-                inFlightLimits: selectionLimit...selectionLimit
+                inFlightLimits: share...(request.isOverdue ? share : room)
             )
-            if let (count, rank) = queuedRequests {
+
+            let urgency: SlotRequest.Urgency = access == .taken ? request.urgency : .normal
+            if let (count, rank) = queuedRequests, urgency != .withheld {
                 claim.waitingRequestCount = min(count, maxConnections)
-                claim.oldestWaiterArrivalMicroseconds = QueueRank.position(of: rank)
+                claim.oldestWaiterArrivalMicroseconds =
+                    urgency == .low ? LimitTiming.lastInLine : QueueRank.position(of: rank)
                 claim.priority = QueueRank.priority(of: rank).wireValue
             }
         } else {
@@ -95,21 +86,23 @@ package final class LocalConnectionLimit {
         (claim.id, claim.limit, claim.slotQuota, claim.lastAppliedGrantSequence) = (
             slotClaimID, maxConnections, slotQuota, grant.sequenceNumber
         )
-        claim.isCoordinatorRTTTooHigh =
-            isStalling
-            || isCoordinatorLinkTooSlow(
-                roundTrip: link.peerClock.roundTrip,
-                packetInterval: link.packetRateLimiter.tokenRefillInterval
-            )
-        // Do not report usage changes while at most half of the reserved quota is in use, since they do not affect the
-        // allocation.
+        claim.isCoordinatorRTTTooHigh = isDistant(over: link)
+
+        // Usage of up to half of the reserved quota matters only to a share, which follows it slowly.
+        var previous: ConnectionSlotClaim = lastClaim
         if grant.mayKeepIdleSlots, max(claim.slotsInUse, lastClaim.slotsInUse) * 2 <= slotQuota {
-            claim.slotsInUse = lastClaim.slotsInUse
+            if grant.access != .open {
+                previous.slotsInUse = claim.slotsInUse
+            } else {
+                claim.slotsInUse = lastClaim.slotsInUse
+            }
         }
         guard claim != lastClaim else { return }
+
         // Acknowledging a larger quota is not urgent: queued requests are about to take the new connection slots, which
         // triggers another update to the coordinator.
-        link.send(claim, forLimit: limitKey, priority: claim.slotQuota > lastClaim.slotQuota ? .low : .urgent)
+        let isUrgent: Bool = claim != previous && claim.slotQuota <= lastClaim.slotQuota
+        link.send(claim, forLimit: limitKey, priority: isUrgent ? .urgent : .low)
         lastClaim = claim
     }
 
@@ -121,15 +114,20 @@ package final class LocalConnectionLimit {
         )
     }
 
-    /// Whether the round trip to the coordinator exceeds a tenth of the time that a request holds a slot, with
-    /// hysteresis.
-    private func isCoordinatorLinkTooSlow(roundTrip: Microseconds, packetInterval: Microseconds) -> Bool {
+    /// Whether the coordinator's responses take over a tenth of the time that a request holds a slot, with hysteresis.
+    private func isDistant(over link: CoordinatorLink<ConnectionSlotClaim>) -> Bool {
+        func isTooLong(_ delay: Microseconds, for duration: Microseconds) -> Bool {
+            duration > 0 && delay > max(LimitTiming.fastRoundTrip, duration / 10)
+        }
+
         // Moving a connection slot between nodes takes four packets. In a large cluster, the packet rate limit delays
         // them more than network latency does.
+        let factor: Double = lastClaim.isCoordinatorRTTTooHigh ? 1.5 : 1
         let roundTrip: Microseconds = max(
-            lastClaim.isCoordinatorRTTTooHigh ? roundTrip * 3 / 2 : roundTrip,
-            4 * packetInterval
+            Int(Double(link.peerClock.roundTrip) * factor),
+            4 * link.packetRateLimiter.tokenRefillInterval
         )
-        return meanRequestDuration > 0 && roundTrip > max(LimitTiming.fastRoundTrip, meanRequestDuration / 10)
+        return isTooLong(roundTrip, for: meanRequestDuration)
+            || isTooLong(Int(link.lateness * factor), for: smoothedRequestDuration)
     }
 }

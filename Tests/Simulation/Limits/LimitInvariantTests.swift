@@ -34,7 +34,40 @@ import Testing
             #expect(served * 10 >= alone * 8)
         }
         let peak = cluster.map(\.inFlight).max() ?? 0
-        #expect(peak <= scenario.limit + (network == "lan" ? 0 : nodes - 1))
+        #expect(peak <= scenario.limit + (network == "one-way loss" ? nodes - 1 : 0))
+    }
+
+    /// Each limit has fewer slots than there are nodes, so that the nodes must divide the backends.
+    @Test(
+        arguments: Simulations.cases(["regions", "throttled coordinator", "throttled member"]),
+        Simulations.cases([6, 1])
+    )
+    func single_slots_stay_exact_and_in_use_and_starve_no_node(network: String, backends: Int) {
+        var scenario = LimitScenario(backends: backends, requestDuration: 0.03, load: 2, duration: 14, patience: 1)
+        if network == "regions" { scenario.roundTrip = 0.06 }
+        scenario.throttledNode = ["throttled coordinator": 0, "throttled member": 1][network]
+        let served = admissions(scenario, after: 8)
+        let utilization = served.reduce(0) { $0 + $1.request.duration } / 6 / Double(backends)
+        #expect(served.map(\.inFlight).max() == 1 && utilization > (network == "regions" ? 0.85 : 0.5))
+        for node in 0..<3 where node != scenario.throttledNode {
+            #expect(served.count { $0.node == node } * 7 > served.count)
+        }
+    }
+
+    @Test(.long, arguments: [(6, 1), (1, 24)], [0, 0.8])
+    func slots_follow_the_traffic_of_distant_nodes(size: (backends: Int, limit: Int), skew: Double) {
+        let scenario = LimitScenario(
+            backends: size.backends,
+            limit: size.limit,
+            requestDuration: 0.03,
+            load: 0.6,
+            skew: skew,
+            roundTrip: 0.06,
+            duration: 20,
+            headStart: 5
+        )
+        let waits = admissions(scenario, after: 10).map(\.wait).sorted()
+        #expect(waits[waits.count * 9 / 10] < 0.25)
     }
 
     @Test(.long, arguments: [false, true]) func a_distant_member_or_throttled_coordinator_delays_nobody_else(

@@ -12,8 +12,6 @@ final class LimitSimulation {
         let inFlight: Int
         /// Whether a fault was in effect, or had just ended.
         let isDuringFault: Bool
-        /// Whether a node reported the backend's limit as approximate because of a slow link.
-        let hasSlowLink: Bool
         let node: Int
 
         var wait: Double { time - request.arrival }
@@ -67,11 +65,11 @@ final class LimitSimulation {
     }
 
     /// Sends one node more endless requests than there are slots, and returns how many it admits.
-    func fillAllSlots() -> Int {
+    func fillAllSlots(within time: Double = 0.5) -> Int {
         let (node, count) = (nodes[nodes.count - 1], scenario.backends * scenario.limit + 1)
         node.queue += repeatElement(.init(arrival: now, duration: 1e6, isRetry: false), count: count)
         step(node)
-        clock.run(for: 0.5)
+        clock.run(for: time)
         return count - node.queue.count
     }
 
@@ -116,19 +114,16 @@ final class LimitSimulation {
                         time: now,
                         inFlight: inFlight,
                         isDuringFault: faultPeriod.contains(now),
-                        hasSlowLink: nodes.contains { $0.isRunning && $0.limits[backend].isEnforcedApproximately },
                         node: node.index
                     )
                 )
                 after(request.duration, on: node) { node.limits[backend].slots.release() }
             }
-            node.publishDemand()
+            node.publishDemand(now: now)
             output = node.machine.takeOutput(now: node.clock(now))
             for (message, recipient) in output.packets { send(message.payload, from: node, to: recipient) }
         } while !output.changedLimitKeys.isEmpty
-        if let fallback = node.limits[0].isEnforcedApproximately ? .slowLink : node.machine.approximateLimitReason {
-            fallbacks.insert(fallback)
-        }
+        if let fallback = node.machine.approximateLimitReason { fallbacks.insert(fallback) }
         let due = now + Double(node.machine.nextSendDeadline - node.clock(now)) / 1e6 + 2e-6
         guard due < node.timerAt - 1e-5 || node.timerAt <= now + 1e-9 else { return }
         node.timerAt = due

@@ -30,19 +30,13 @@ import Testing
     }
 
     @Test func limits_hold_and_no_slot_leaks_and_no_waiter_starves() {
-        let seeds = SeedRunner.seeds(usually: 60)
-        var inexactSeeds: [UInt64] = []
-        for seed in seeds {
+        for seed in SeedRunner.seeds(usually: 60) {
             let scenario = LimitScenario.random(seed: seed)
             let simulation = LimitSimulation(scenario)
             defer { simulation.stop() }
             let comment: Comment = "APUS_SIMULATION_SEED=\(seed): \(scenario)"
             let exact = simulation.admissions.filter { !$0.isDuringFault }
-            let overLimit = exact.filter { $0.inFlight > scenario.limit }
-            // A lossy network also delays packets, which a node cannot tell from stalls.
-            let unexplained = overLimit.first { scenario.loss == 0 || !$0.hasSlowLink }
-            #expect(unexplained == nil, comment)
-            if !overLimit.isEmpty { inexactSeeds.append(seed) }
+            #expect(exact.first { $0.inFlight > scenario.limit } == nil, comment)
             let peak = simulation.admissions.map(\.inFlight).max() ?? 0
             #expect(peak <= 2 * (scenario.limit + scenario.nodes - 1), comment)
             let isSettled = simulation.nodes.allSatisfy { $0.queue.isEmpty && $0.machine.approximateLimitReason == nil }
@@ -61,10 +55,19 @@ import Testing
             let slots = simulation.fillAllSlots()
             #expect(slots == scenario.backends * scenario.limit, comment)
         }
-        #expect(
-            inexactSeeds.count <= SeedRunner.maxUnlucky(among: seeds),
-            "these seeds exceeded a limit: \(inexactSeeds)"
-        )
+    }
+
+    @Test func distant_members_keep_limits_exact_and_leak_no_slot_under_faults() {
+        for seed in SeedRunner.seeds(usually: 60) {
+            var scenario = LimitScenario.random(seed: seed)
+            if seed.isMultiple(of: 2) { scenario.roundTrip = 0.04 } else { scenario.farRoundTrip = 0.06 }
+            let simulation = LimitSimulation(scenario, drainTime: 20)
+            defer { simulation.stop() }
+            let comment: Comment = "APUS_SIMULATION_SEED=\(seed): \(scenario)"
+            #expect(simulation.admissions.first { !$0.isDuringFault && $0.inFlight > scenario.limit } == nil, comment)
+            #expect(simulation.nodes.allSatisfy { $0.queue.isEmpty }, comment)
+            #expect(simulation.fillAllSlots(within: 4) == scenario.backends * scenario.limit, comment)
+        }
     }
 
     @Test(.long, arguments: [3, 8], [0, 0.05])
@@ -104,10 +107,13 @@ import Testing
         #expect(simulation.nodes[7].packetCount < 100)
     }
 
-    @Test(arguments: [(0.012, true), (0.6, false)])
-    func only_short_requests_fall_back_on_a_slow_link(duration: Double, fallsBack: Bool) {
-        let simulation = run(LimitScenario(requestDuration: duration, load: 0.3, roundTrip: 0.02))
-        #expect(simulation.fallbacks == (fallsBack ? [.slowLink] : []))
+    @Test(arguments: [0.012, 0.6], [1, 6])
+    func distance_leaves_limits_exact(duration: Double, limit: Int) {
+        let simulation = run(
+            LimitScenario(backends: 2, limit: limit, requestDuration: duration, load: 0.6, roundTrip: 0.02, duration: 4)
+        )
+        #expect(simulation.fallbacks.isEmpty && simulation.admissions.map(\.inFlight).max() == limit)
+        #expect(simulation.nodes.allSatisfy { $0.queue.isEmpty })
     }
 
     @Test(.long) func slow_requests_have_exact_limits_on_100_nodes() {
@@ -147,11 +153,8 @@ import Testing
         // The count includes one idle second and the initial burst.
         let perLink = min(1_000, 8_000 / (nodes - 1)) + 64
         #expect(packets[0] <= perLink * (nodes - 1) && packets.dropFirst().allSatisfy { $0 <= perLink })
-        #expect(
-            simulation.fallbacks
-                == (nodes > LimitTiming.maxMembers
-                    ? [.tooManyMembers] : nodes >= 20 ? [.slowLink] : [])
-        )
+        #expect(simulation.fallbacks == (nodes > LimitTiming.maxMembers ? [.tooManyMembers] : []))
+        #expect(nodes > LimitTiming.maxMembers || simulation.admissions.allSatisfy { $0.inFlight <= scenario.limit })
         #expect(simulation.admissions.count > 15_000)
     }
 }

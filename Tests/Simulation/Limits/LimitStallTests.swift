@@ -3,7 +3,7 @@ import ClusterLimits
 import TestTraits
 import Testing
 
-/// A node that keeps stalling hurts only its own clients, and nothing less than that costs exactness.
+/// A node that keeps stalling hurts only its own clients, and costs no exactness while it stays reachable.
 @Suite struct LimitStallTests {
     /// Draws a cluster with one stalling node, whose limits independent proxies can split evenly.
     private func draw(seed: UInt64) -> LimitScenario {
@@ -61,39 +61,17 @@ import Testing
         for seed in SeedRunner.seeds(usually: 1).prefix(100) { compareWithIndependentProxies(draw(seed: seed)) }
     }
 
-    @Test func one_or_two_brief_pauses_keep_limits_exact() {
-        for seed in SeedRunner.seeds(usually: 4).prefix(100) {
+    @Test func stalls_keep_limits_exact() {
+        for seed in SeedRunner.seeds(usually: 30).prefix(200) {
             var scenario = draw(seed: seed)
-            (scenario.stalls.stopped, scenario.stalls.jitter) = (min(0.5, scenario.stalls.stopped), 0)
-            (scenario.stalls.count, scenario.stalls.running, scenario.duration) = (1 + Int(seed % 2), 1, 6)
+            scenario.stalls.stopped = min(0.2, scenario.stalls.stopped)
+            scenario.limit = max(1, scenario.limit / Int(1 + seed % 4))
+            // The stalls end halfway, so that shares are both given and taken back.
+            scenario.stalls.count = Int(10 / (scenario.stalls.stopped + scenario.stalls.running))
+            scenario.duration = 25
             let simulation = run(scenario)
             let isExact = simulation.admissions.allSatisfy { $0.inFlight <= scenario.limit }
             #expect(isExact && simulation.fallbacks.isEmpty, "APUS_SIMULATION_SEED=\(seed): \(scenario)")
         }
-    }
-
-    @Test(arguments: [0, 1]) func long_requests_keep_exact_limits_under_a_cpu_quota(node: Int) {
-        #expect(
-            run(LimitScenario(backends: 1, limit: 3, requestDuration: 3, duration: 14, throttledNode: node)).fallbacks
-                .isEmpty
-        )
-    }
-
-    @Test(arguments: [(0.001, 0.05), (0.05, 0.6)]) func packet_loss_is_no_stall(roundTrip: Double, duration: Double) {
-        let scenario = LimitScenario(
-            backends: 2,
-            requestDuration: duration,
-            roundTrip: roundTrip,
-            loss: 0.05,
-            duration: 14
-        )
-        #expect(run(scenario).fallbacks.isEmpty)
-    }
-
-    @Test(arguments: [0, 1]) func limits_are_exact_again_after_the_stalls(node: Int) {
-        let stalls = LimitScenario.Stalls(stopped: 0.3, running: 0.1, count: 10)
-        let simulation = run(LimitScenario(backends: 1, limit: 3, duration: 18, throttledNode: node, stalls: stalls))
-        let isExact = !simulation.nodes.flatMap(\.limits).contains { $0.isEnforcedApproximately }
-        #expect(simulation.fallbacks == [.slowLink] && isExact)
     }
 }

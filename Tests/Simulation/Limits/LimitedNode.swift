@@ -114,16 +114,16 @@ final class LimitedNode {
             nodeCount: members.count,
             arePeerCountsKnown: !fresh.isEmpty
         )
-        return limits[backend].slots.inUse >= limits[backend].slots.inFlightLimit(approximateShare: share.share)
+        return limits[backend].slots.inUse >= limits[backend].slots.selectionLimits(approximate: share).share
     }
 
-    func publishDemand() {
+    func publishDemand(now: Double) {
         let parts = queue.isEmpty ? [] : [queue[..<split], queue[split...]]
         for (backend, limit) in limits.enumerated() {
             let heads = parts.compactMap { $0.first { backend > 0 || !$0.isRetry } }
             let first = heads.map { Int(rank($0) / 1_000) }.min()
             limit.queuedRequests = first.map { (queue.count, $0) }
-            machine.reportUsageToCoordinator(of: limit)
         }
+        machine.reportUsage(ofAlternatives: limits, now: clock(now))
     }
 }

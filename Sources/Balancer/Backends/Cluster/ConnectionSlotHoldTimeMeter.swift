@@ -3,9 +3,9 @@ import ClusterLimits
 
 /// Measures how long a pool's requests hold connection slots.
 ///
-/// An exact cluster-wide `max_connections` costs round trips to the member that grants the slots, which is too slow for
-/// very short requests. The measurement includes running requests and excludes failed ones, so that a few quick
-/// responses cannot disable exact limits for a pool of long requests.
+/// Moving a slot between nodes costs round trips to the coordinator, so a node with short requests keeps a share of the
+/// slots instead. The measurement includes running requests and excludes failed ones, so that a few quick responses cannot
+/// take a pool of long requests out of the cluster's queue order.
 struct ConnectionSlotHoldTimeMeter {
     private static let measurementWindow: Microseconds = 2_000_000
     /// The minimum number of requests per measurement window for computing their mean duration.

@@ -14,7 +14,6 @@ final class LimitEnforcer: @unchecked Sendable {
         let supervisor: PoolSupervisor
         let limits: [LocalConnectionLimit]
         var holdTime: ConnectionSlotHoldTimeMeter
-        var slowLinkLog: LimitExactnessLog
     }
 
     private let stateMachine = ConnectionLimitStateMachine()
@@ -88,9 +87,7 @@ final class LimitEnforcer: @unchecked Sendable {
         self.pools[pool] = LimitedPool(
             supervisor: supervisor,
             limits: limits,
-            holdTime: previous?.holdTime ?? ConnectionSlotHoldTimeMeter(),
-            slowLinkLog: previous?.slowLinkLog
-                ?? LimitExactnessLog(metadata: ["pool": "\(supervisor.sharedPool.settings.name)"])
+            holdTime: previous?.holdTime ?? ConnectionSlotHoldTimeMeter()
         )
         self.changedPools.insert(pool)
         self.scheduleStateMachineRun(at: 0)
@@ -132,10 +129,6 @@ final class LimitEnforcer: @unchecked Sendable {
             for (key, pool) in self.pools where !pool.supervisor.sharedPool.idleFlag.isIdle {
                 self.pools[key]?.holdTime.sample(pool.supervisor.backendList.backends.lazy.map(\.load), now: now)
                 self.changedPools.insert(key)
-                guard self.stateMachine.approximateLimitReason == nil else { continue }
-                let reason: InexactConnectionLimitReason? =
-                    self.approximateLimitReason(of: key) == .slowLink ? .slowLink : nil
-                self.pools[key]?.slowLinkLog.update(reason: reason, at: .microseconds(now), to: self.logger)
             }
         }
         if !self.changedPools.isEmpty, self.stateMachine.coordinatorIdentity != nil,
@@ -192,8 +185,11 @@ final class LimitEnforcer: @unchecked Sendable {
             limit.queuedRequests = ranks[limit.limitKey].map { (waiterCount, $0) }
             limit.meanRequestDuration = pool.holdTime.meanHoldTime
             limit.smoothedRequestDuration = pool.holdTime.smoothedHoldTime
-            self.stateMachine.reportUsageToCoordinator(of: limit)
         }
+
+        let now: Microseconds = self.transport.now
+        self.stateMachine.reportUsage(ofAlternatives: pool.limits.filter { $0.limitKey == key.rawValue }, now: now)
+        self.stateMachine.reportUsage(ofAlternatives: pool.limits.filter { $0.limitKey != key.rawValue }, now: now)
     }
 
     /// Schedules the connection limit state machine to run no later than `time`.

@@ -4,13 +4,10 @@ import Logging
 
 /// Logs when `max_connections` limits become approximate, and when they are exact again.
 ///
-/// A busy host can switch back and forth many times a minute, so each reason is logged at most once a minute.
+/// A lossy network can make them switch back and forth many times a minute, so each reason is logged at most once a minute.
 struct LimitExactnessLog {
-    private let metadata: Logger.Metadata
     private var loggedReason: InexactConnectionLimitReason?
     private var throttle: LogThrottle<InexactConnectionLimitReason> = LogThrottle()
-
-    init(metadata: Logger.Metadata = [:]) { self.metadata = metadata }
 
     /// Logs a change; call it repeatedly, so that a throttled warning follows if its reason lasts.
     mutating func update(reason: InexactConnectionLimitReason?, at now: Duration, to logger: Logger) {
@@ -19,10 +16,10 @@ struct LimitExactnessLog {
             guard self.throttle.allow(reason, at: now) else { return }
             logger.warning(
                 "max_connections limits are approximate, so backends may receive more requests than their limit",
-                metadata: self.metadata.merging(["reason": "\(reason.rawValue)"]) { $1 }
+                metadata: ["reason": "\(reason.rawValue)"]
             )
         } else {
-            logger.notice("max_connections limits are exact again", metadata: self.metadata)
+            logger.notice("max_connections limits are exact again")
         }
         self.loggedReason = reason
     }

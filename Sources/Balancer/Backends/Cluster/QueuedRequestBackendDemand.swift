@@ -43,7 +43,7 @@ package final class QueuedRequestBackendDemand: Sendable {
     private let saturated: Atomic<Bool> = Atomic(false)
     private let poolShareCanGrow: Atomic<Bool> = Atomic(false)
 
-    /// Whether the pool's `max_connections` has free slots beyond this node's approximate share.
+    /// Whether the pool's `max_connections` has free slots beyond this node's share.
     package var mayGetPoolShare: Bool {
         get { self.poolShareCanGrow.load(ordering: .relaxed) }
         set { self.poolShareCanGrow.store(newValue, ordering: .relaxed) }

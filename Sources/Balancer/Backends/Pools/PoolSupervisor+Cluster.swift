@@ -236,7 +236,7 @@ extension PoolSupervisor {
         guard let slots = self.sharedPool.requestSlots, let max = self.sharedPool.configuration.maxConnections else {
             return
         }
-        let (share, fullAt): (Int, Int) = self.connectionLimitShare.localLimit(
+        let approximate: (share: Int, fullAt: Int) = self.connectionLimitShare.localLimit(
             clusterLimit: max,
             peersInFlight: self.inFlightCountsByMember.reduce(0) {
                 self.membersExcludedFromLimits.contains($1.key) ? $0 : $1.value.reduce($0, +)
@@ -245,9 +245,11 @@ extension PoolSupervisor {
             nodeCount: Set(self.healthCheckingMembers).union([self.dependencies.nodeName]).count,
             arePeerCountsKnown: !self.inFlightCountsByMember.isEmpty
         )
-        let limit: Int = self.sharedPool.connectionQuota?.inFlightLimit(approximateShare: share) ?? share
+        let (limit, fullAt): (Int, Int) =
+            self.sharedPool.connectionQuota?.selectionLimits(approximate: approximate)
+            ?? (approximate.share, approximate.share)
         let couldGrow: Bool = self.sharedPool.queuedDemand.mayGetPoolShare
-        let canGrow: Bool = self.sharedPool.connectionQuota?.inFlightLimit(approximateShare: fullAt) ?? 0 > limit
+        let canGrow: Bool = fullAt > limit
         self.sharedPool.queuedDemand.mayGetPoolShare = canGrow
         if slots.setLimit(limit) || couldGrow && !canGrow { self.loopCallbacks.wakeQueuedRequests() }
     }

@@ -73,7 +73,8 @@ package struct ConnectionSlotQuota: Sendable, Hashable {
 
     /// Sets how many connection slots this node may use, and returns the number in use at that moment.
     ///
-    /// Requests with a rank above `rankCutoff`, in microseconds, must wait for those on other nodes.
+    /// Requests with a rank above `rankCutoff`, in microseconds, must wait for those on other nodes. `selectionLimits` runs
+    /// from the `share` to the `fullAt` of ``selectionLimits(approximate:)``.
     @discardableResult
     package func enforce(
         quota: Int,
@@ -102,11 +103,12 @@ package struct ConnectionSlotQuota: Sendable, Hashable {
         enforce(quota: Self.unlimited, rankCutoff: .max, inFlightLimits: minLocalLimit...Int.max)
     }
 
-    /// Returns the local in-flight count at which backend selection treats the backend or pool as full.
-    package func inFlightLimit(approximateShare: Int) -> Int {
-        min(
-            max(approximateShare, minInFlightLimit.pointee.load(ordering: .relaxed)),
-            maxInFlightLimit.pointee.load(ordering: .relaxed)
-        )
+    /// Returns the local in-flight counts at which selection skips the backend or pool, and at which that is full.
+    ///
+    /// The `approximate` counts apply while no quota is enforced.
+    package func selectionLimits(approximate: (share: Int, fullAt: Int)) -> (share: Int, fullAt: Int) {
+        let lower: Int = minInFlightLimit.pointee.load(ordering: .relaxed)
+        let upper: Int = maxInFlightLimit.pointee.load(ordering: .relaxed)
+        return upper == .max ? (max(lower, approximate.share), max(lower, approximate.fullAt)) : (lower, upper)
     }
 }

@@ -222,15 +222,16 @@ package struct PoolLoadCoordinator: Sendable {
         let saturatedCounts: (Int) -> [Int] = loadEstimator.reportedInFlightCounts(of: saturatedMembers)
         for index in limitedBackendIndices {
             guard let max = backends[index].maxConnections else { continue }
-            let (share, fullAt): (Int, Int) = connectionLimits[index].localLimit(
+            let approximate: (share: Int, fullAt: Int) = connectionLimits[index].localLimit(
                 clusterLimit: max,
                 peersInFlight: loadEstimator.reportedPeerInFlightCount(ofBackend: index),
                 saturatedPeers: saturatedCounts(index),
                 nodeCount: loadEstimator.nodeCount,
                 arePeerCountsKnown: loadEstimator.usesClusterWideLoad
             )
-            let limit: Int = backends[index].load.connectionQuota.inFlightLimit(approximateShare: share)
-            let ceiling: Int = backends[index].load.connectionQuota.inFlightLimit(approximateShare: fullAt)
+            let (limit, ceiling): (Int, Int) = backends[index].load.connectionQuota.selectionLimits(
+                approximate: approximate
+            )
             // Requests that wait for a larger share must also learn that there will be none.
             let awaitable: Int = ceiling > limit ? ceiling : 0
             if backends[index].load.fullAt.exchange(awaitable, ordering: .relaxed) > 0, awaitable == 0 {

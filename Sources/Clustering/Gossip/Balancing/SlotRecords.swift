@@ -26,9 +26,7 @@ package struct ConnectionSlotClaim: ConnectionLimitWireRecord {
     ///
     /// An overloaded adaptive queue sends the mirrored time (see `QueueRank`) of its newest request instead.
     package var oldestWaiterArrivalMicroseconds: Int = 0
-    /// Whether the member's latency to the coordinating node is too high to enforce the connection limit exactly.
-    ///
-    /// The round-trip time is compared with the duration of the member's requests.
+    /// Whether the member asks for a share of the slots, because the coordinator responds too slowly for its requests.
     package var isCoordinatorRTTTooHigh: Bool = false
     package var serverKey: Int = 0
     /// The highest priority that is waiting, to which ``oldestWaiterArrivalMicroseconds`` refers.
@@ -55,11 +53,20 @@ package struct ConnectionSlotClaim: ConnectionLimitWireRecord {
 
 /// The connection slots that the node coordinating a `max_connections` limit grants in response to a member's usage report.
 package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
+    /// How easily the member can get slots beyond its quota.
+    package enum Access: Int, Sendable {
+        case open = 0
+        /// They would have to move over a slow link, so the member prefers other backends once its quota is in use.
+        case slow = 3
+        /// There are too few slots for the member to have any, so it also asks for them only as a last resort.
+        case taken = 4
+    }
+
     package var claimID: Int = 0
     /// A sequence number that increases with each new quota, so that a member applies each quota only once.
     package var sequenceNumber: Int = 0
     package var slotQuota: Int = 0
-    /// Whether the member may keep granted connection slots while they are idle, because usage is well below the limit.
+    /// Whether the member may keep granted connection slots while they are idle, because they are reserved for it.
     package var mayKeepIdleSlots: Bool = false
     /// The number of connection slots in use on other members if the cluster-wide limit is reached, otherwise 0.
     package var slotsUsedByOthers: Int = 0
@@ -67,10 +74,11 @@ package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
     ///
     /// The time is in microseconds on the member's clock. It is ignored if ``mayKeepIdleSlots`` is set.
     package var requestArrivalCutoffMicroseconds: Int = 0
-    /// Whether the member must use its approximate share instead of grants, because of a slow link.
+    /// Whether the member must use its approximate share instead of grants, which only a 0.7.0 coordinator demands.
     package var isLimitApproximate: Bool = false
     /// Whether only other members must, in which case the limit is not exact either.
     package var hasSlowMembers: Bool = false
+    package var access: Access = .open
     package var serverKey: Int = 0
     /// The priority to which the cutoff applies; higher ones may always use the slots, and lower ones never.
     package var priority: Int = 0
@@ -82,7 +90,7 @@ package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
     package var wireFieldValues: [Int] {
         [
             claimID, sequenceNumber, slotQuota, mayKeepIdleSlots ? 1 : 0, slotsUsedByOthers,
-            requestArrivalCutoffMicroseconds, isLimitApproximate ? 1 : hasSlowMembers ? 2 : 0,
+            requestArrivalCutoffMicroseconds, isLimitApproximate ? 1 : hasSlowMembers ? 2 : access.rawValue,
         ]
     }
 
@@ -92,5 +100,6 @@ package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
             fields[4], fields[5], fields[6] == 1
         )
         hasSlowMembers = fields[6] == 2
+        access = Access(rawValue: fields[6]) ?? .open
     }
 }
