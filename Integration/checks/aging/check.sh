@@ -13,7 +13,8 @@
 #   - Timers longer than the run: tombstones of overrides and the split cookie (a year), saturated uptimes (49.7 days), and the removal
 #     of an on-demand certificate (30 days after its expiry).
 #   - Timers that need a lasting fault: ACME's Retry-After and stalled orders, expired CRLs, held DNS results, log reminders, address
-#     families, keep-alive suspension, QUIC's MTU fallback, and a single_active pool's pause, its stop and the expiry of its stored hosts.
+#     families, keep-alive suspension, QUIC's MTU fallback, and a single_active pool's pause, its stop, the expiry of its stored hosts,
+#     and its counting of removed servers and forgotten hosts.
 #   - Timers that run without a visible effect here: TLS ticket keys, QUIC address tokens, ban escalation, the watch of a rollout,
 #     the search for deleted admin token files, and the grace period of an address that has left the host.
 #   - The hour for which a crash is listed, which checks/crashes covers.

@@ -244,6 +244,8 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default `all`.
         package var addressSelection = AddressSelection.all
+        /// Whether the backend comes from a ``BackendSource``.
+        package var isFromSource: Bool = false
         /// The name of the `backends` entry, such as a host name, that expanded to this backend; nil for a directly listed backend.
         package var parentEntryName: String?
         /// The host name's current addresses in connection order; empty for a literal address.

@@ -50,6 +50,13 @@ struct PoolBackendListBuilderTests {
         }
     }
 
+    @Test func only_the_backends_of_a_source_are_marked() throws {
+        let record = SRVRecord(target: "a", port: 81, priority: 1, weight: 1, addresses: [])
+        let known = Known(hosts: ["a": ["10.0.0.1", "10.0.0.2"]], services: ["_http._tcp.app": [record]])
+        let composed = try composed("['10.0.0.9:80', {srv: _http._tcp.app}]", known)
+        #expect(composed.backends.map(\.isFromSource) == [false, true, true])
+    }
+
     /// `NAME=ENTRY ADDRESS...` of each backend that a pool with this `backends` has.
     private func backends(
         _ backends: String,

@@ -22,6 +22,9 @@ struct ActiveNetwork {
         var usesWitnesses = false
         var hasLeft = false
         var storedHosts: ActiveHosts?
+        var storedWitnesses = SavedWitnesses()
+        /// Whether the backends come from service discovery.
+        var usesDiscovery = false
         var storedLeave = false
         /// The names of the members that gossip has not listed since the node's start.
         var unknown: Set<String> = []
@@ -185,6 +188,7 @@ struct ActiveNetwork {
         let status = node.status
         node.stored = [status.choice, node.stored].compactMap(\.self).max()
         if node.pool != nil { (node.storedHosts, node.storedLeave) = (status.hosts, status.isReturning) }
+        if node.pool != nil { node.storedWitnesses = status.witnesses }
         if status.gate.phase == .open, let target = status.gate.target, input.votes.contains(.init(target, .up)) {
             node.sessions[target.server ?? ""] = status.gate.lease
         }
@@ -227,6 +231,8 @@ struct ActiveNetwork {
             node.stored, node.checks, node.quorum, node.signature
         )
         (input.storedHosts, input.hasLeft) = (node.storedHosts, node.storedLeave)
+        input.storedWitnesses = node.storedWitnesses
+        if node.usesDiscovery { input.discovered = Set(node.backends.map(\.name)) }
         if node.usesWitnesses {
             let servers = votes.map(\.target).filter { states[$0.server ?? ""] != .draining }
             input.witnesses = .init(

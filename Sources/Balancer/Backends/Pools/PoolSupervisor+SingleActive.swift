@@ -23,6 +23,7 @@ extension PoolSupervisor {
         for backend in ordered {
             input.signature = HashMixer.combine(input.signature, HashMixer.hash(backend.configuration.address.text))
             input.checks[backend.sharedState.name] = (backend.checkCounts.successes, backend.checkCounts.failures)
+            if backend.configuration.isDiscovered { input.discovered.insert(backend.sharedState.name) }
         }
         if ordered.isEmpty { input.signature = 0 }
         if pool.singleActive?.usesWitnesses == true, let check = pool.healthCheck {
@@ -116,6 +117,9 @@ extension PoolBackendList {
 }
 
 extension Pool.Backend {
+    /// Whether the backend can leave the pool without an operator.
+    fileprivate var isDiscovered: Bool { self.isFromSource || self.parentEntryName != nil }
+
     fileprivate var activeTarget: ActiveTarget { ActiveTarget(name: self.name, server: self.server.canonical.text) }
 }
 

@@ -154,6 +154,7 @@ struct ActivePool: Sendable {
         entry.hosts = roster.hosts
         status.hosts = entry.hosts
         witnessRule.update(input, roster: roster, isServing: status.gate.phase == .open, in: view)
+        status.witnesses.servers = witnessRule.discovered.all
         if witnessRule.isMet(now: view.now) { roster.rejoin() }
         (entry.isReturning, status.isReturning) = (roster.isReturning, roster.isReturning)
         status.dueChecks.formUnion(witnessRule.dueChecks)

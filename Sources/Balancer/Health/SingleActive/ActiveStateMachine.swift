@@ -17,6 +17,8 @@ package struct ActiveStateMachine: Sendable {
         package var quorum: Int?
         /// The input of ``WitnessRule``, or nil if the pool has a `quorum`, even `off`, or no TCP listener.
         package var witnesses: Witnesses?
+        /// The names of the backends that come from service discovery.
+        package var discovered: Set<String> = []
         /// A hash of the servers and the health check, which identifies a pool that was renamed during a restart.
         ///
         /// It is 0 if another local pool has the same.
@@ -27,6 +29,7 @@ package struct ActiveStateMachine: Sendable {
         package var stored: ActiveChoice?
         /// The hosts in the shared table.
         package var storedHosts: ActiveHosts?
+        package var storedWitnesses: SavedWitnesses = SavedWitnesses()
         /// Whether the node has saved that it left other hosts behind, and not yet that it has rejoined them.
         package var hasLeft: Bool = false
         /// The backend of the gate that all event loops follow, if they have no sessions on other backends.
@@ -50,6 +53,7 @@ package struct ActiveStateMachine: Sendable {
         /// How many voting hosts exceed the quorum, or nil if the pool has none.
         package internal(set) var spareHosts: Int?
         package internal(set) var hosts: ActiveHosts = ActiveHosts()
+        package internal(set) var witnesses: SavedWitnesses = SavedWitnesses()
         /// See ``ActiveRoster/isReturning``.
         package internal(set) var isReturning: Bool = false
         /// The members that report no such `single_active` pool.

@@ -16,10 +16,11 @@ struct WitnessRule: Sendable {
     private var silentSince: [String: Duration] = [:]
     /// The servers that have returned to a stopped node, and when they begin to count.
     private var returned: [String: Duration] = [:]
+    private(set) var discovered: DiscoveredServers = DiscoveredServers()
     /// Until when the node may forward, or nil if the rule does not apply.
     private(set) var end: Duration?
     /// Whether a server is silent, so that losing the hosts may stop the node.
-    var needsHosts: Bool { !silentSince.isEmpty }
+    var needsHosts: Bool { !silentSince.isEmpty || !discovered.removed.isEmpty }
     /// The backends whose latest responses are too old to count.
     private(set) var dueChecks: Set<String> = []
     /// Why the node must close its sessions, or nil unless the rule has failed for longer than one check explains.
@@ -35,14 +36,21 @@ struct WitnessRule: Sendable {
         let hosts: [String] = roster.countedHosts(in: view)
         if !isServing { (majorityUntil, halfUntil) = (min(majorityUntil, view.now), min(halfUntil, view.now)) }
         let votes: [Duration] = view.voteExpiries(of: hosts)
-        majorityUntil = max(majorityUntil, Self.expiry(of: hosts.count / 2 + 1, among: votes))
+        let majority: Duration = Self.expiry(of: hosts.count / 2 + 1, among: votes)
+        majorityUntil = max(majorityUntil, majority)
         halfUntil = max(halfUntil, Self.expiry(of: (hosts.count + 1) / 2, among: votes))
+
+        let applies: Bool = input.witnesses != nil && hosts.contains { $0 != view.host }
+        let majorityAt: Duration = applies ? majority - view.voteLifetime : view.now
+        // A server that is listed again returns like one that has been silent for long.
+        for name in discovered.update(input, majorityAt: majorityAt, in: view) { silentSince[name] = .zero }
         (end, dueChecks, failure) = (nil, [], nil)
-        guard let witnesses = input.witnesses, hosts.contains(where: { $0 != view.host }) else {
+        guard let witnesses = input.witnesses, applies else {
             (unmetSince, silentSince) = (nil, [:])
             return
         }
-        let count: Int = witnesses.checks.count
+
+        let count: Int = witnesses.checks.count + discovered.removed.count
         trackSilence(of: witnesses, now: view.now)
         let half: [Duration] = responseExpiries(witnesses, replacingVotesUntil: majorityUntil, now: view.now)
         let all: [Duration] = responseExpiries(witnesses, replacingVotesUntil: halfUntil, now: view.now)
@@ -53,16 +61,25 @@ struct WitnessRule: Sendable {
         )
         unmetSince = isMet(now: view.now) ? nil : unmetSince ?? view.now
         guard let unmetSince, view.now - unmetSince > witnesses.period + ActivePeer.timeout else { return }
+
+        let remedy: String =
+            discovered.removed.isEmpty
+            ? "drain any server that is known to be dead"
+            : "that includes \(discovered.removed.count) that discovery has removed; forget any member that is known to be dead"
         failure =
             "no quorum: only \(votes.count { $0 > view.now }) of \(hosts.count) hosts and "
-            + "\(half.count { $0 > view.now }) of \(count) servers respond; drain any server that is known to be dead"
+            + "\(half.count { $0 > view.now }) of \(count) servers respond; \(remedy)"
     }
 
     /// Delays the servers that missed several checks, during which the other side of a partition may have switched.
     private mutating func trackSilence(of witnesses: ActiveStateMachine.Witnesses, now: Duration) {
         let earlier: [String: Duration] = exchange(&silentSince, with: [:])
         returned = returned.filter { $0.value > now }
-        for case (let name, let check?) in witnesses.checks {
+        for (name, check) in witnesses.checks {
+            guard let check else {
+                silentSince[name] = earlier[name]
+                continue
+            }
             if !check.didRespond {
                 silentSince[name] = earlier[name] ?? check.endedAt
             } else if unmetSince != nil, let since = earlier[name], check.endedAt - since > witnesses.period {

@@ -56,7 +56,10 @@ struct PoolBackendListBuilder: Sendable {
             add(entry, lists)
         }
         for source in pool.backendSources {
-            for entry in Self.unresolvedBackends(from: source, forPool: pool.name, lists) { add(entry, lists) }
+            for var entry in Self.unresolvedBackends(from: source, forPool: pool.name, lists) {
+                entry.backendSettings.isFromSource = true
+                add(entry, lists)
+            }
         }
         // Sort the operator's backend overrides, because cluster members receive them in different orders.
         for addition in additions.sorted(by: { $0.address.text < $1.address.text }) {

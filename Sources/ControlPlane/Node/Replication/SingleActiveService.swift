@@ -124,6 +124,7 @@ final class SingleActiveService: Service {
             if signatures[inputs[index].signature] != 1 { inputs[index].signature = 0 }
             inputs[index].stored = Self.keys(inputs[index]).compactMap(self.storedChoice).first
             inputs[index].storedHosts = self.storedHosts(of: inputs[index].pool)
+            inputs[index].storedWitnesses = self.storedWitnesses(of: inputs[index].pool) ?? SavedWitnesses()
         }
         let due: [ActiveStateMachine.Request] = self.withMachine {
             $0.step(inputs, now: $1, unixMilliseconds: WallClock.unixMilliseconds)
@@ -137,7 +138,10 @@ final class SingleActiveService: Service {
                 for key in Self.keys(input) { self.store(choice, at: key, version: choice.version) }
             }
             let before: ActiveStateMachine.Status? = old[input.pool] ?? status.formerNames.last.flatMap { old[$0] }
-            if status.hosts != old[input.pool]?.hosts { self.store(status.hosts, of: input.pool) }
+            if status.hosts != old[input.pool]?.hosts { self.save(status.hosts, at: Self.hostsKey(of: input.pool)) }
+            if status.witnesses != old[input.pool]?.witnesses {
+                self.save(status.witnesses, at: Self.witnessesKey(of: input.pool))
+            }
             if status != before { self.log(status, after: before, pool: input.pool) }
         }
         self.proxy.setActiveStatuses(new)
@@ -172,6 +176,14 @@ final class SingleActiveService: Service {
         self.table[Self.hostsKey(of: pool)].flatMap { BinaryPacker.decode(ActiveHosts.self, in: $0.content) }
     }
 
+    private static func witnessesKey(of pool: String) -> SharedTableKey {
+        SharedTableKey(high: 4, low: HashMixer.hash(pool), kind: 0)
+    }
+
+    private func storedWitnesses(of pool: String) -> SavedWitnesses? {
+        self.table[Self.witnessesKey(of: pool)].flatMap { BinaryPacker.decode(SavedWitnesses.self, in: $0.content) }
+    }
+
     private var leaveKey: SharedTableKey {
         SharedTableKey(high: 3, low: HashMixer.hash(self.rpc.localNodeName), kind: 0)
     }
@@ -186,11 +198,10 @@ final class SingleActiveService: Service {
         self.replicator.requestSave()
     }
 
-    /// Saves the hosts, so that a node that restarts behind a partition does not take itself for the only one.
-    private func store(_ hosts: ActiveHosts, of pool: String) {
-        let key: SharedTableKey = Self.hostsKey(of: pool)
-        self.store(hosts, at: key, version: max(WallClock.unixMilliseconds, (self.table[key]?.writtenAt ?? 0) &+ 1))
-        // A member may have written the same hosts first.
+    /// Saves hosts or servers, so that a node that restarts behind a partition does not take its side for the whole.
+    private func save(_ value: some BinaryPackable, at key: SharedTableKey) {
+        self.store(value, at: key, version: max(WallClock.unixMilliseconds, (self.table[key]?.writtenAt ?? 0) &+ 1))
+        // A member may have written the same value first.
         self.replicator.requestSave()
     }
 
