@@ -129,6 +129,37 @@ struct SingleActiveTests {
         }
     }
 
+    @Test func a_saved_host_is_listed_and_can_be_forgotten() async throws {
+        let backends = try [Backend.lineEcho("a"), Backend.refusing(), Backend.refusing()]
+        let servers = zip(["a", "b", "c"], backends).map { "{name: \($0), address: '\($1.address)'}" }
+        let keys = "single_active: true, health_check: {type: tcp, interval: 100ms}, queue: {timeout: 60s}"
+        let pools = "pools: {main: {\(keys), backends: [\(servers.joined(separator: ", "))]}}"
+        let lost = #"apus_pool_quorum_lost{pool="main"}"#
+        try await withCluster(pools: pools, listener: "protocol: tcp", stopping: backends) { cluster async throws in
+            let nodes = [try await cluster.start("one", host: "1"), try await cluster.start("two", host: "2")]
+            for node in nodes { #expect(try node.client().line() == "a") }
+            for node in nodes.reversed() {
+                await node.beginShutdown()
+                try node.untilEnded()
+            }
+            let two = try await cluster.start(
+                "two",
+                host: "2",
+                keys: "insecure: true, join_timeout: 100ms",
+                waitsUntilReady: false,
+                hasSocket: true
+            )
+            try await two.until(lost, is: 1)
+            #expect(try await two.members().map { "\($0.name) \($0.state)" } == ["two alive", "one dead"])
+
+            _ = try await two.delete("/v1/members/one", over: cluster.adminSocket(of: "two"))
+            #expect(try await two.members().map(\.name) == ["two"])
+            try await two.until(lost, is: 0)
+            try await two.until(metric("a", "initial"), is: 1)
+            #expect(try two.client().line() == "a")
+        }
+    }
+
     @Test func a_joining_node_adopts_the_choice() async throws {
         let backends = try ["a", "b"].map { try Backend.responding(RawResponse.ok($0)) }
         let pools = "pools: {main: {\(Self.keys), backends: [\(list(backends).joined(separator: ", "))]}}"

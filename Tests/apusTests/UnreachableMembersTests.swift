@@ -122,6 +122,8 @@ struct UnreachableMembersTests {
         #expect(
             UnreachableMembers([own, .fixture("b", .left, gone: 9)], .fixture(cutOff: true, uptime: 30)).warnings == []
         )
+        let saved = UnreachableMembers([own, .init(unlisted: "b", host: "2")], .fixture(cutOff: true, uptime: 30))
+        #expect(saved.drainFailureReason == alone.drainFailureReason && saved.presumedGone.map(\.name) == ["b"])
         let longAlone = UnreachableMembers([own], .fixture(cutOff: true, uptime: 700))
         #expect(longAlone.drainFailureReason == nil && longAlone.warnings.count == 1)
         let nameless = UnreachableMembers([.fixture("a"), .fixture("b")], .fixture())

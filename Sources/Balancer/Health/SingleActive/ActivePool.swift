@@ -14,7 +14,7 @@ struct ActivePool: Sendable {
     var voter: ActiveVoter
     private var side: ActiveSide = ActiveSide()
     private var successorCheck: SuccessorCheck = SuccessorCheck()
-    private var roster: ActiveRoster
+    var roster: ActiveRoster
     private(set) var witnessRule: WitnessRule = WitnessRule()
     /// Whether sessions wait for the gate to open again, because the node may have missed a switch.
     private var isSuspended: Bool = false
@@ -150,9 +150,10 @@ struct ActivePool: Sendable {
     // MARK: Witnesses
 
     private mutating func applyWitnessRule(_ input: ActiveStateMachine.Input, in view: ActiveView) {
-        roster.update(stored: input.storedHosts, hasLeft: input.hasLeft, in: view)
+        roster.update(input, in: view)
         entry.hosts = roster.hosts
         status.hosts = entry.hosts
+        status.witnesses.members = roster.members
         witnessRule.update(input, roster: roster, isServing: status.gate.phase == .open, in: view)
         status.witnesses.servers = witnessRule.discovered.all
         if witnessRule.isMet(now: view.now) { roster.rejoin() }

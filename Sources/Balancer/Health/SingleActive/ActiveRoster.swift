@@ -31,6 +31,10 @@ struct ActiveRoster: Sendable {
     /// The hosts that gossip has listed, so that they have left or were forgotten once it no longer does.
     private var listed: Set<String> = []
     private var size: Int = 0
+    /// The hosts that an operator has forgotten, which another member's list must not bring back.
+    private var forgotten: Set<String> = []
+    /// The hosts by member name, as gossip last listed them.
+    private(set) var members: [String: String] = [:]
     /// Whether this node left the cluster before it started, and has not met ``WitnessRule`` since.
     ///
     /// The hosts that stayed no longer count its host, so it must not add a vote to another side of a partition.
@@ -50,10 +54,22 @@ struct ActiveRoster: Sendable {
 
     mutating func rejoin() { isReturning = false }
 
-    mutating func update(stored: ActiveHosts?, hasLeft: Bool, in view: ActiveView) {
-        if names.isEmpty, !view.hosts.isEmpty, let stored {
+    /// Returns the members of some hosts, with their hosts; a host without known members stands for itself.
+    func members(on isIncluded: (_ host: String) -> Bool) -> [String: String] {
+        let unnamed: [(String, String)] = names.subtracting(members.values).map { ($0, $0) }
+        return members.merging(unnamed) { member, _ in member }.filter { isIncluded($0.value) }
+    }
+
+    /// Removes a member, and its host unless that has another.
+    mutating func forget(member: String, on host: String) {
+        members[member] = nil
+        if !members.values.contains(host), names.remove(host) != nil { forgotten.insert(host) }
+    }
+
+    mutating func update(_ input: ActiveStateMachine.Input, in view: ActiveView) {
+        if names.isEmpty, !view.hosts.isEmpty, let stored = input.storedHosts {
             restore(stored, host: view.host)
-            isReturning = hasLeft
+            isReturning = input.hasLeft
         }
         let known: Set<String> = Set(view.hosts.values)
         let present: Set<String> = Set(view.others.map(\.host)).intersection(known).union([view.host])
@@ -65,9 +81,20 @@ struct ActiveRoster: Sendable {
         }
         if isReturning { names.formUnion(view.others.flatMap(\.entry.hosts.names)) }
         names.formUnion(present)
+        forgotten.subtract(present)
+        names.subtract(forgotten.subtracting(known))
         size = max(size, Set(view.others.filter(\.isResponding).map(\.host) + [view.host]).count)
         if oldest == nil { removeHosts(known: known, present: present, in: view) }
         listed = listed.union(known).intersection(names)
+        updateMembers(stored: input.storedWitnesses.members, known: known, in: view)
+    }
+
+    /// Takes each host's members from gossip, or else keeps them, or else takes the stored ones.
+    private mutating func updateMembers(stored: [String: String], known: Set<String>, in view: ActiveView) {
+        let unnamed: Set<String> = names.subtracting(members.values)
+        members.merge(stored.filter { unnamed.contains($0.value) }) { current, _ in current }
+        members = members.filter { !known.contains($0.value) }.merging(view.hosts) { $1 }
+            .filter { names.contains($0.value) }
     }
 
     private func returningHosts(in view: ActiveView) -> Set<String> {

@@ -116,6 +116,19 @@ package struct ActiveStateMachine: Sendable {
         for member in others { peers[member, default: ActivePeer()].wasListed = true }
     }
 
+    /// The hosts that count although gossip does not list them, as after a restart, by member name.
+    package var unlistedMembers: [String: String] {
+        let known: Set<String> = Set(hosts.values).union([report.host ?? ""])
+        return states.values.reduce(into: [:]) { all, pool in
+            all.merge(pool.roster.members { !known.contains($0) }) { $1 }
+        }
+    }
+
+    /// Stops counting a member that is gone for good.
+    package mutating func forget(member: String, on host: String) {
+        for pool in states.keys { states[pool]?.roster.forget(member: member, on: host) }
+    }
+
     // MARK: Reports
 
     /// Handles a member's request.

@@ -4,6 +4,8 @@ package import Base
 package struct SavedWitnesses: BinaryPackable, Equatable, Sendable {
     /// See ``DiscoveredServers``.
     var servers: [ActiveTarget] = []
+    /// See ``ActiveRoster/members``.
+    var members: [String: String] = [:]
 
     package init() {}
 
@@ -12,5 +14,11 @@ package struct SavedWitnesses: BinaryPackable, Equatable, Sendable {
         packer.packStrings(&names)
         packer.packStrings(&addresses)
         servers = zip(names, addresses).map { ActiveTarget(name: $0, server: $1) }
+
+        var memberNames: [String] = members.keys.sorted()
+        var hosts: [String] = memberNames.compactMap { members[$0] }
+        packer.packStrings(&memberNames)
+        packer.packStrings(&hosts)
+        members = Dictionary(zip(memberNames, hosts)) { $1 }
     }
 }

@@ -69,7 +69,7 @@ struct UnreachableMembers: Equatable {
         }
         // Report unreachable seed nodes only if the node knows no other member. Members that left gracefully are still
         // listed, and need no notification.
-        guard cluster.isCutOffFromRemoteSeeds == true, members.count == 1 else { return }
+        guard cluster.isCutOffFromRemoteSeeds == true, members.count(where: { !$0.isUnlisted }) == 1 else { return }
         // The node has reached no other member since it started.
         let others = Member(name: nil, unreachableSeconds: status.uptimeSeconds)
         if status.uptimeSeconds < MemberPresence.lostPeriod / .seconds(1) {

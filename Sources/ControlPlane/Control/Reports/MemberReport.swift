@@ -116,6 +116,14 @@ struct MembersDocument: Codable {
 }
 
 extension MemberReport {
+    /// Creates the report of a member that gossip does not list, but whose host a `single_active` pool has saved.
+    package init(unlisted name: String, host: String) {
+        self.init()
+        (self.name, self.host, state) = (name, host, .dead)
+    }
+
+    package var isUnlisted: Bool { state == .dead && address.isEmpty }
+
     /// The time since a dead member's last report or since it was declared dead, whichever is longer.
     package var unreachableSeconds: Double? { [secondsSinceDeparture, secondsSinceLastReport].compactMap { $0 }.max() }
 

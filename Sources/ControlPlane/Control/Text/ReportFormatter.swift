@@ -56,8 +56,9 @@ package enum ReportFormatter {
         ])
         for member in members {
             table.add([
-                nameLabel(of: member), stateLabel(of: member), readinessLabel(of: member), member.address, member.host,
-                member.zone ?? "-", member.version, "\(member.inFlight)", lastReportAge(of: member),
+                nameLabel(of: member), stateLabel(of: member), readinessLabel(of: member),
+                member.isUnlisted ? "-" : member.address, member.host, member.zone ?? "-",
+                member.isUnlisted ? "-" : member.version, "\(member.inFlight)", lastReportAge(of: member),
                 member.gossipProtocolVersion.map { "\($0)" } ?? "-", configurationLabel(of: member),
             ])
         }

@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Cluster
 import Control
+import Gossip
 import Proxy
 import Rollouts
 import ServiceLifecycle
@@ -88,6 +89,11 @@ struct AuxiliaryClusterServices: Sendable {
             status.activeBackends = self.singleActive.reports
             return status
         }
+        extended.members = {
+            await adminHandlers.members()
+                + self.singleActive.unlistedMembers.sorted(by: <).map { MemberReport(unlisted: $0.key, host: $0.value) }
+        }
+        extended.forgetMember = { await self.forgetMember($0, inGossip: adminHandlers.forgetMember) }
         extended.unconfirmedMembers = { pool, backend in
             async let unreachable: [String: String] = self.singleActive.unreachableMembers(pool: pool)
             let unconfirmed: [String: String] = await adminHandlers.unconfirmedMembers(pool, backend) ?? [:]
@@ -105,6 +111,17 @@ struct AuxiliaryClusterServices: Sendable {
                 + NodeMetricCatalog.families(of: self.domains)
         }
         return extended
+    }
+
+    /// Forgets a member that gossip lists, or that only the `single_active` pools still count.
+    private func forgetMember(_ name: String, inGossip forget: @Sendable (String) async -> AdminCommandOutcome) async
+        -> AdminCommandOutcome
+    {
+        let unlistedHost: String? = self.singleActive.unlistedMembers[name]
+        let host: String? = unlistedHost ?? self.rpc.allMembers.first { $0.identity.name == name }?.metadata.host
+        let outcome: AdminCommandOutcome = unlistedHost == nil ? await forget(name) : .done
+        if outcome == .done, let host { await self.singleActive.forget(member: name, on: host) }
+        return outcome
     }
 }
 

@@ -15,7 +15,18 @@ import Statistics
 final class SingleActiveService: Service {
     private typealias Statuses = [String: ActiveStateMachine.Status]
 
+    private struct ForgottenMember: BinaryPackable, Sendable {
+        var name: String = ""
+        var host: String = ""
+
+        mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packString(&self.name)
+            packer.packString(&self.host)
+        }
+    }
+
     private static let topic: MemberRPC.Topic = MemberRPC.Topic("active report", isConfidential: false)
+    private static let forgetTopic: MemberRPC.Topic = MemberRPC.Topic("active forget", isConfidential: false)
     private static let stepInterval: Duration = .milliseconds(100)
     private static let switchingStepInterval: Duration = .milliseconds(25)
     /// How long the table keeps a node's leave, since node names may never return.
@@ -44,6 +55,27 @@ final class SingleActiveService: Service {
         context.rpc.registerHandler(for: Self.topic) { (report: ActiveReport) -> ActiveReport in
             self.withMachine { $0.respond(to: report, now: $1) }
         }
+        context.rpc.registerHandler(for: Self.forgetTopic) { (member: ForgottenMember) -> ForgottenMember in
+            self.machine.withLockedValue { $0.forget(member: member.name, on: member.host) }
+            return member
+        }
+    }
+
+    /// The hosts that count although gossip does not list them, by member name.
+    var unlistedMembers: [String: String] {
+        let listed: Set<String> = Set(self.rpc.allMembers.map(\.identity.name))
+        return self.withMachine { machine, _ in machine.unlistedMembers }.filter { !listed.contains($0.key) }
+    }
+
+    /// Makes this node and the live members stop counting a member that is gone for good.
+    func forget(member name: String, on host: String) async {
+        guard self.statuses.withLockedValue({ !$0.isEmpty }) else { return }
+        self.machine.withLockedValue { $0.forget(member: name, on: host) }
+        _ = await self.rpc.call(
+            Self.forgetTopic,
+            ForgottenMember(name: name, host: host),
+            expecting: ForgottenMember.self
+        )
     }
 
     /// The active backends by pool name, or nil if no pool has the setting.
