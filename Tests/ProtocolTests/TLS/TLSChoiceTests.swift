@@ -31,7 +31,7 @@ struct TLSChoiceTests {
         }
     }
 
-    @Test("a client that disconnects before its ClientHello is counted at once")
+    @Test("a client that disconnects during its ClientHello is counted at once")
     func goneClient() async throws {
         let testCA = try OpenSSLTestCA()
         defer { testCA.remove() }
@@ -39,6 +39,7 @@ struct TLSChoiceTests {
             .map(\.yaml).joined(separator: ", ")
         try await serve(.responding(), listener: "tls: {certificates: [\(list)]}", rest: admin) { node in
             let half = try node.client()
+            try half.send([0x16, 3, 1])
             half.finish()
             #expect((try? half.hasEnded()) != false)
             try await node.until(#"apus_tls_handshake_failures_total{listener="web",reason="client_gone"}"#, is: 1)

@@ -68,13 +68,39 @@ struct TLSHandshakeTests {
     @Test("a disconnect during the handshake is counted and leaks nothing")
     func goneClient() async throws {
         try await secured { node in
-            try node.client().close()
+            let gone = try node.client()
+            try gone.send([0x16, 3, 1])
+            gone.close()
             try await node.until(failures("client_gone"), is: 1)
             let half = try node.client()
+            try half.send([0x16, 3, 1])
             half.finish()
             #expect((try? half.hasEnded()) != false)
             try await node.until(failures("client_gone"), is: 2)
             try await node.until(#"apus_listener_connections{listener="web"}"#, is: 0)
+        }
+    }
+
+    @Test("an empty probe is not counted", arguments: ["http", "tcp"], ["", "PROXY UNKNOWN\r\n"])
+    func emptyProbe(kind: String, header: String) async throws {
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let listener = """
+            protocol: \(kind)
+            tls: {certificates: [\(try testCA.issue("a", "DNS:a.example").yaml)]}
+            \(header.isEmpty ? "" : "accept_proxy: [127.0.0.1]")
+            """
+        try await serve(.responding(), listener: listener, rest: admin) { node in
+            let connections = #"apus_listener_connections{listener="web"}"#
+            for resets in [false, true] {
+                let probe = try node.client()
+                if !header.isEmpty { try probe.send(header) }
+                try await node.until(connections, is: 1)
+                if resets { probe.reset() } else { probe.close() }
+                try await node.until(connections, is: 0)
+            }
+            #expect(try await node.metric(failures("client_gone")) == 0)
+            #expect(try await node.metric(#"apus_listener_errors_total{listener="web",reason="client_gone"}"#) == 0)
         }
     }
 

@@ -93,8 +93,7 @@ extension ClientConnection {
 
     func failHandshake(_ failure: TLSHandshakeFailure) {
         guard let tls = self.tls, !tls.isEstablished else { return }
-        if tls.isHandshaking { self.listener.metrics.handshakeFailuresByReason[Int(failure.rawValue)] &+= 1 }
-        self.listener.handshakeQueue.remove(tls)
+        self.listener.endHandshake(tls, after: failure)
         // Do not parse data sent after the failed handshake as a request.
         self.closeState = .lingering
         self.closeNow(sendsCloseNotify: false)

@@ -13,6 +13,8 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
     private var isDone = false
     private var context: ChannelHandlerContext?
     private let onResult: (ClientHelloReader.Outcome, ChannelHandlerContext) -> Bool
+    /// The TLS state to notify when the client has sent bytes, if any.
+    var tls: DownstreamTLSState?
 
     /// Creates a handler that passes the ClientHello parse result to a callback, which returns false to discard the
     /// bytes read.
@@ -40,6 +42,7 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
             context.fireChannelRead(data)
             return
         }
+        self.tls?.hasReceivedBytes = true
         var arrived = self.unwrapInboundIn(data)
         self.receivedBytes.writeBuffer(&arrived)
         let outcome = self.receivedBytes.withUnsafeReadableBytes { self.reader.read($0) }

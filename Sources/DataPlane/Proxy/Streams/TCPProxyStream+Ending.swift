@@ -71,6 +71,7 @@ extension TCPProxyStream {
 
     /// Handles a half-close.
     func inputEnded(_ side: TCPStreamSide) {
+        if side.side == .client { self.recordClientClose() }
         // The client half-closed before sending a complete ClientHello, so continue without one.
         if self.stateMachine.phase == .readingPreamble, self.pendingPreambleSteps.first == .hello {
             self.continueWithoutClientHello()
@@ -99,6 +100,8 @@ extension TCPProxyStream {
         let wasConnecting = self.stateMachine.phase == .connecting
         var failure = side.failure
         if side.side == .client {
+            self.recordClientClose()
+            self.stats.hasClientFailed = failure != nil
             self.clientClosedDuringHandshake(failure)
             self.clientSide = nil
             self.backendSide?.stopForwarding()
@@ -161,7 +164,7 @@ extension TCPProxyStream {
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
         let isRejection = failure.flatMap { BackendTLSError($0) }?.kind == .alert
         if isRejection { return .tlsAlertReceived }
-        return self.isSessionFinished ? .resetAfterClose : .connectionTerminated
+        return self.isSessionFinished || self.isEmptyProbe ? .resetAfterClose : .connectionTerminated
     }
 
     /// Whether the client has closed after the backend's response, even if its close is still unread.
@@ -229,6 +232,8 @@ extension TCPProxyStream {
         self.clientSlotWait.take()?.cancel()
         self.clientLimitSlot?.release()
         if self.countsAsInFlight { self.worker.inFlightCount -= 1 }
+
+        guard !self.isEmptyProbe else { return }
         if let reason = self.stats.failureReason {
             self.worker.unloggedFailures.add(reason, listener: self.listener.name, pool: self.pool?.settings.name)
             if let pool = self.pool {

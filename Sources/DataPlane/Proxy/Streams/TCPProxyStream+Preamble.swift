@@ -47,6 +47,7 @@ extension TCPProxyStream {
         stream.pendingPreambleSteps.append(.handshake)
         let secured = try tls.addTLSHandlers(in: pipeline)
         stream.clientTLS = secured
+        stream.clientHelloHandler?.tls = secured
         let connection = try Connection.attach(to: pipeline, tls: secured, on: dispatcher.worker.epollLoop)
         stream.attachClient(connection, tls: secured)
     }
@@ -236,8 +237,7 @@ extension TCPProxyStream {
 extension TCPProxyStream: TLSHandshakeDelegate {
     func failHandshake(_ failure: TLSHandshakeFailure) {
         guard let tls = self.clientTLS, !tls.isEstablished, self.stateMachine.phase == .readingPreamble else { return }
-        if tls.isHandshaking { self.listener.metrics.handshakeFailuresByReason[Int(failure.rawValue)] &+= 1 }
-        self.listener.handshakeQueue.remove(tls)
+        self.listener.endHandshake(tls, after: failure)
         // Close gracefully, since a reset could overtake the TLS alert.
         self.end(nil, sendReset: false)
     }

@@ -14,6 +14,10 @@ struct TCPStreamStats {
     private(set) var bytesOut: UInt64 = 0
     /// The value of ``bytesOut`` when the client half-closed; nil before.
     var bytesOutAtClientClose: UInt64?
+    /// Whether the client closed soon after connecting, without sending data.
+    var hasClientLeftSilently: Bool = false
+    /// Whether the client's connection ended with an error, such as a reset.
+    var hasClientFailed: Bool = false
     /// The number of failed backend attempts.
     var retries = 0
     /// The 1-based position of the matched route in its listener; 0 if none matched.

@@ -52,6 +52,8 @@ final class DownstreamTLSState: TLSConnectionState, ClientTLSInfo {
     var serverCertificate: SNISelectedCertificate?
     var version: StaticString?
     var serverName: String?
+    /// Whether the client has sent anything besides a PROXY header.
+    var hasReceivedBytes: Bool = false
     /// The owning connection, set only during the handshake.
     fileprivate(set) var handshakeDelegate: (any TLSHandshakeDelegate)?
     /// Whether the handshake is in progress.
@@ -117,5 +119,12 @@ extension PerLoopListenerState {
             self.handshakeQueue.oldest?.failHandshake(.limit)
         }
         self.handshakeQueue.append(tls, delegate: delegate)
+    }
+
+    /// Frees the slot of a failed handshake and counts it, unless the client closed without sending, as TCP probes do.
+    func endHandshake(_ tls: DownstreamTLSState, after failure: TLSHandshakeFailure) {
+        let isEmptyProbe: Bool = failure == .closed && !tls.hasReceivedBytes
+        if tls.isHandshaking, !isEmptyProbe { self.metrics.handshakeFailuresByReason[Int(failure.rawValue)] &+= 1 }
+        self.handshakeQueue.remove(tls)
     }
 }

@@ -25,13 +25,13 @@ extension ListenerTLS {
     func addTLSHandlers(in pipeline: ChannelPipeline.SynchronousOperations) throws -> DownstreamTLSState {
         let snapshot = self.snapshot
         let tls = DownstreamTLSState(snapshot.makeTLSHandler(snapshot.context))
-        try pipeline.addHandler(
-            ClientHelloHandler { outcome, context in
-                guard case .complete(let hello) = outcome else { return true }
-                tls.serverName = hello.serverName
-                return self.admitClientHello(hello, tls, snapshot, context)
-            }
-        )
+        let helloHandler: ClientHelloHandler = ClientHelloHandler { outcome, context in
+            guard case .complete(let hello) = outcome else { return true }
+            tls.serverName = hello.serverName
+            return self.admitClientHello(hello, tls, snapshot, context)
+        }
+        helloHandler.tls = tls
+        try pipeline.addHandler(helloHandler)
         try pipeline.addHandler(tls.handler)
         return tls
     }

@@ -114,8 +114,6 @@ extension ClientConnection {
     ///
     /// The handshake timeout still applies to the response.
     fileprivate func recordPlainHTTPRequest() {
-        guard let tls = self.tls, tls.isHandshaking else { return }
-        self.listener.metrics.handshakeFailuresByReason[Int(TLSHandshakeFailure.plainHTTP.rawValue)] &+= 1
-        self.listener.handshakeQueue.remove(tls)
+        if let tls = self.tls { self.listener.endHandshake(tls, after: .plainHTTP) }
     }
 }
