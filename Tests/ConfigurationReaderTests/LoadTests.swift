@@ -60,7 +60,10 @@ import Testing
         #expect(configuration.cluster == nil)
         #expect(configuration.adminAddress == .ip("127.0.0.1", port: 9901))
         #expect(configuration.healthEndpoint == nil)
-        #expect(configuration.drain == .init(noticePeriod: .seconds(5), deadline: .seconds(30)))
+        #expect(
+            configuration.drain
+                == .init(noticePeriod: .seconds(5), maxNoticePeriod: .seconds(15), deadline: .seconds(30))
+        )
         #expect(configuration.log == .init(level: .info, accessDestination: .off))
         let listener = try #require(configuration.listeners.first)
         #expect(listener.limits == .init(maxHeadBytes: 32_768, maxHeaderCount: 100, maxBodyBytes: nil))

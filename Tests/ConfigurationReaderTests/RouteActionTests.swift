@@ -37,6 +37,11 @@ import Testing
         #expect(try self.route("- respond: {}").target == .respond(.init()))
     }
 
+    @Test func readinessIsTheOnlyNamedResponse() throws {
+        #expect(try route("- respond: readiness").target == .respond(.init(reportsReadiness: true)))
+        #expect(throws: (any Error).self) { try route("- respond: ready") }
+    }
+
     @Test func aSplitHasWeightsAndAKey() throws {
         let yaml = Sample.routes("- {pools: [{pool: a, weight: 95}, {pool: b}], split_key: {cookie: user}}")
             .replacing("  api:\n", with: "  a: {backends: [10.0.0.1:1]}\n  b:\n")

@@ -14,6 +14,15 @@ import Testing
         #expect(try load(Sample.root("drain: {notice: \(written)}")).drain.noticePeriod == .milliseconds(milliseconds))
     }
 
+    @Test(arguments: [(nil, 5), (1, 5), (5, 12), (10, 15)] as [(Int?, Int)])
+    func onlyTheDefaultNoticeFollowsProbes(_ interval: Int?, _ notice: Int) throws {
+        let interval: Duration? = interval.map { .seconds($0) }
+        let automatic = try load(Sample.root("drain: {deadline: 1s}")).drain
+        #expect(automatic.noticePeriod(forProbeInterval: interval) == .seconds(notice))
+        let explicit = try load(Sample.root("drain: {notice: 5s}")).drain
+        #expect(explicit.noticePeriod(forProbeInterval: interval) == .seconds(5))
+    }
+
     @Test(arguments: ["", "5", "1.5s", "5x", "30s1m", "5s5s", "5s5", "m", "-5s", "1m-5s", "99999999999999999h1m"])
     func invalidDurations(_ written: String) {
         #expect(QuantitySyntax.parseDuration(written) == nil)

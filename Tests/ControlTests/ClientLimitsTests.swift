@@ -149,7 +149,7 @@ struct ClientLimitsTests {
         arguments: ["", "GET /livez HT", "PUT /x HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n", request]
     )
     func silent(sentText: String) async throws {
-        let routes = ControlRoutes.healthRoutes(Fixtures.sources(), isSharedSocket: false) { _ in }
+        let routes = ProbeRoutes.routes(Fixtures.sources())
         try await ServerHarness.with(singleConnectionServer(routes)) { endpoint in
             try await ServerHarness.blocking {
                 let first = try BlockingSocket(to: endpoint, timeout: .seconds(50))

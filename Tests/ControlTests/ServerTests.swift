@@ -19,6 +19,21 @@ struct ServerTests {
         )
     }
 
+    @Test(
+        "a pool's probe needs a ready node and a usable backend",
+        arguments: [
+            ("/readyz/up", true, 200), ("/readyz/%75p/", true, 200), ("/readyz/up", false, 503),
+            ("/readyz/down", true, 503), ("/readyz/other", true, 404), ("/readyz/up/more", true, 404),
+            ("/readyz/", true, 200),
+        ]
+    )
+    func pool(path: String, isReady: Bool, status: Int) async throws {
+        var sources = Fixtures.sources(readiness: isReady ? Fixtures.ready : Fixtures.unready)
+        sources.hasUsableBackend = { ["up": true, "down": false][$0] }
+        let server = ServerHarness.health(ServerHarness.loopback, sources)
+        #expect(try await ServerHarness.with(server) { try await get(path, $0) }.hasPrefix("HTTP/1.1 \(status) "))
+    }
+
     @Test("an unready node's probe returns 503 while liveness passes", arguments: ["/readyz", "/health"])
     func unready(path: String) async throws {
         let server = ServerHarness.health(ServerHarness.loopback, Fixtures.sources(readiness: Fixtures.unready))

@@ -162,16 +162,28 @@ package struct Configuration: Sendable, Equatable {
     package struct Drain: Sendable, Equatable {
         /// How long a draining node keeps accepting connections after it reports not ready; 0 to 24 h.
         ///
-        /// Default 5 s, so that the layer 4 load balancer notices: two probes at 2 s intervals, plus a margin.
+        /// Default 5 s, which readiness probes may extend; see ``noticePeriod(forProbeInterval:)``.
         package var noticePeriod: Duration
+        /// The longest that the notice period can get: 15 s by default, or `noticePeriod` if that is configured.
+        package var maxNoticePeriod: Duration
         /// How long in-flight requests may take to finish once a draining node stops accepting connections; 0 to 24 h.
         ///
         /// Default 30 s, the same as the backend response timeout.
         package var deadline: Duration
 
-        package init(noticePeriod: Duration, deadline: Duration) {
+        /// The time for a load balancer to act on a failed probe, and for jitter in its interval.
+        private static let noticeMargin: Duration = .seconds(2)
+
+        package init(noticePeriod: Duration, maxNoticePeriod: Duration? = nil, deadline: Duration) {
             self.noticePeriod = noticePeriod
+            self.maxNoticePeriod = maxNoticePeriod ?? noticePeriod
             self.deadline = deadline
+        }
+
+        /// Returns the notice period in which a load balancer sees two failed probes, as far as the settings allow.
+        package func noticePeriod(forProbeInterval interval: Duration?) -> Duration {
+            guard let interval else { return self.noticePeriod }
+            return min(max(interval * 2 + Self.noticeMargin, self.noticePeriod), self.maxNoticePeriod)
         }
     }
 

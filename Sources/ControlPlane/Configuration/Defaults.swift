@@ -31,7 +31,7 @@ extension Configuration.Cluster {
 
 extension Configuration.Drain {
     /// Defaults: keep accepting connections for 5 s, then give in-flight requests 30 s to finish.
-    package static let defaults = Self(noticePeriod: .seconds(5), deadline: .seconds(30))
+    package static let defaults = Self(noticePeriod: .seconds(5), maxNoticePeriod: .seconds(15), deadline: .seconds(30))
 }
 
 extension Configuration.Log {

@@ -135,11 +135,14 @@ extension Route {
         /// Additional headers of the fixed response; with a body, `content-type` defaults to `text/plain;
         /// charset=utf-8`.
         package var headers: [HeaderLine]
+        /// Whether this is `respond: readiness`, whose status is 503 while the node is unready.
+        package var reportsReadiness: Bool
 
-        package init(status: Int = 200, body: String = "", headers: [HeaderLine] = []) {
+        package init(status: Int = 200, body: String = "", headers: [HeaderLine] = [], reportsReadiness: Bool = false) {
             self.status = status
             self.body = body
             self.headers = headers
+            self.reportsReadiness = reportsReadiness
         }
     }
 

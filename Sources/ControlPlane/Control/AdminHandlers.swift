@@ -61,6 +61,11 @@ package struct AdminHandlers: Sendable {
     /// Called on every probe, so it must be cheap.
     package var isLive: @Sendable () -> Bool
 
+    /// Returns whether a pool has a usable backend on this node; nil for an unknown pool.
+    ///
+    /// Called on every probe of a pool, so it must be cheap.
+    package var hasUsableBackend: @Sendable (_ pool: String) -> Bool? = { _ in nil }
+
     /// Drains (true) or undrains (false) all instances on this node's host.
     package var setHostDrain: @Sendable (Bool) async -> AdminCommandOutcome = { _ in .unsupported }
 

@@ -75,6 +75,7 @@ extension Node {
         )
         handlers.unconfirmedMembers = OverrideReceipts(cluster: clusterService, rpc: context.rpc).unconfirmedMembers
         handlers.purge = { await components.purges.purge($0, in: cluster) }
+        handlers.hasUsableBackend = { proxy.hasUsableBackend(inPool: $0) }
         handlers.poolState = sampler.backendSurvey.state
         handlers.backendStatus = { await sampler.backendSurvey.status(ofBackend: $1, inPool: $0, at: localNode) }
         return handlers

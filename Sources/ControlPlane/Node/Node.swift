@@ -306,7 +306,10 @@ package final class Node: Sendable {
             inherited: sockets,
             waitForSiblings: { if !sockets.isEmpty { try await readiness.waitUntilSiblingInstancesKnown() } },
             shouldAccept: { sockets.isEmpty || hostCoordinator.shouldAcceptProbes },
-            onProbe: { hostCoordinator.recordProbe(from: $0, isSocketShared: !sockets.isEmpty) },
+            onProbe: { address, pool in
+                let target: ReadinessProbe.Target = pool.map { .pool($0) } ?? .node
+                hostCoordinator.record(ReadinessProbe(from: address, of: target, isSocketShared: !sockets.isEmpty))
+            },
             sources: adminHandlers,
             group: group,
             logger: context.logger

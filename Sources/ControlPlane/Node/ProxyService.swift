@@ -97,7 +97,7 @@ struct ProxyService: Service {
                 }
             }
             group.addTask { await HostAddressMonitor(proxy: self.proxy, logger: self.logger).run() }
-            group.addTask { await self.hostCoordinator.run { self.reloader.drainSettings.noticePeriod } }
+            group.addTask { await self.hostCoordinator.run { self.reloader.drainSettings } }
             group.addTask { try? await gracefulShutdown() }
             defer { group.cancelAll() }
             // Wait for the first task to end: by graceful shutdown, cancellation after another service failed, or an
@@ -178,9 +178,13 @@ struct ProxyService: Service {
         let drain = self.reloader.drainSettings
         self.readiness.markDraining()
         self.hostCoordinator.syncInstanceFlags()
-        let times: Logger.Metadata = ["notice": "\(drain.noticePeriod)", "deadline": "\(drain.deadline)"]
+        let isHostReady: Bool = self.hostCoordinator.readinessReport.ready
+        let notice: Duration = self.hostCoordinator.noticePeriod(under: drain, isHostReady: isHostReady)
+        let times: Logger.Metadata = [
+            "notice": "\(Self.truncatedToMilliseconds(notice))", "deadline": "\(drain.deadline)",
+        ]
         self.logger.notice("draining", metadata: times)
-        self.warnIfDrainNoticeTooShort(drain.noticePeriod)
+        self.warnIfDrainNoticeTooShort(drain.maxNoticePeriod)
         SystemdNotifier.notifyStopping(status: "\(self.nodeName): draining")
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
@@ -191,7 +195,7 @@ struct ProxyService: Service {
                 }
             }
             group.addTask {
-                try? await Task.sleep(for: drain.noticePeriod)
+                await self.hostCoordinator.waitForNoticePeriod(under: drain)
                 await self.drainAndLogResult(deadline: .now + drain.deadline)
             }
             group.addTask { await self.forceQuit.waitUntilRequested() }
@@ -228,10 +232,14 @@ struct ProxyService: Service {
         self.logger.warning(
             "drain.notice is too short for the load balancer's probe interval; clients may arrive after the node stops",
             metadata: [
-                "notice": "\(notice)", "probe_interval": "\(Duration.milliseconds(Int(interval / .milliseconds(1))))",
+                "notice": "\(notice)", "probe_interval": "\(Self.truncatedToMilliseconds(interval))",
                 "remedy": "set drain.notice above the probe interval times the unhealthy threshold",
             ]
         )
+    }
+
+    private static func truncatedToMilliseconds(_ duration: Duration) -> Duration {
+        .milliseconds(Int(duration / .milliseconds(1)))
     }
 
     private func runPeriodically(_ interval: Duration, immediately: Bool = false, _ action: @Sendable () async -> Void)

@@ -31,6 +31,7 @@ package final class ProxyServer: Sendable {
     private let spanActivity: ActivityFilter = ActivityFilter()
     let topTrafficActivity: ActivityFilter = ActivityFilter()
     package let sharedSocketPolicy: SharedSocketAcceptPolicy
+    package let readinessResponder: ReadinessResponder = ReadinessResponder()
     let stickyKeyLoader: StickyKeyLoader
     let spanExporter: SpanExporter
     let otlpClientFactory: OTLPClientFactory
@@ -237,6 +238,7 @@ package final class ProxyServer: Sendable {
         let snapshots: [ObjectIdentifier: PoolSnapshot] = supervisors.snapshotsByPoolID
         for worker in workers {
             worker.spanBuffer.exporter = self.spanExporter
+            worker.readinessResponder = self.readinessResponder
             worker.observations.deliver = { [controlLoop, clusterBridge] batch in
                 controlLoop.execute { clusterBridge.record(batch) }
             }

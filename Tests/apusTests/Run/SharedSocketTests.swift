@@ -99,6 +99,36 @@ struct SharedSocketTests {
         #expect(result.status == 1 && result.output.contains("drain.notice has not elapsed"))
     }
 
+    @Test("the probes of a service fail only when no instance is ready")
+    func serviceProbes() throws {
+        let host = try SocketActivatedHost()
+        let instances = try (1...2).map {
+            let route = "routes: [{match: {path: /up}, respond: readiness}, "
+            return try host.start($0, host.configuration($0).replacing("routes: [", with: route))
+        }
+        defer { withExtendedLifetime(instances) {} }
+        for (instance, status) in [(1, 200), (2, 503)] {
+            #expect(try host.run("node drain", on: instance).status == 0)
+            for (socket, path) in [(host.health, "/readyz/web"), (host.web, "/up")] {
+                try host.waitForStatus(status, on: socket, path: path)
+            }
+        }
+    }
+
+    @Test("the default notice follows slow probes, unless another instance stays ready", arguments: [false, true])
+    func defaultNotice(hasSibling: Bool) throws {
+        let host = try SocketActivatedHost()
+        let instance = try host.start(1, host.configuration(1).replacing("notice: 0s, ", with: ""))
+        for probe in 0..<3 {
+            if probe > 0 { sleep(7) }
+            #expect(try host.health.request("/readyz").status() == 200)
+        }
+        let sibling = hasSibling ? try host.start(2) : nil
+        defer { withExtendedLifetime(sibling) {} }
+        instance.send(SIGTERM)
+        try instance.untilLine(with: hasSibling ? "notice=5.0 seconds" : "notice=15.0 seconds")
+    }
+
     @Test("a host's undrain succeeds only when every instance has applied it")
     func hostUndrain() throws {
         let host = try SocketActivatedHost()

@@ -70,10 +70,10 @@ final class SocketActivatedHost {
     }
 
     /// Waits for ten consecutive responses with a status, which therefore does not depend on the accepting instance.
-    func waitForStatus(_ status: Int, on socket: LoopbackSocket) throws {
+    func waitForStatus(_ status: Int, on socket: LoopbackSocket, path: String = "/readyz") throws {
         var streak = 0
         for _ in 0..<3_000 where streak < 10 {
-            streak = try socket.request("/readyz").status() == status ? streak + 1 : 0
+            streak = try socket.request(path).status() == status ? streak + 1 : 0
             usleep(20_000)
         }
         try #require(streak == 10, "the status does not settle on \(status)")

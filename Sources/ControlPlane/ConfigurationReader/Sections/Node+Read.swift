@@ -50,8 +50,10 @@ extension Configuration.NodeSettings {
 extension Configuration.Drain {
     static func read(_ field: ConfigurationValue) -> Self? {
         guard let section = ConfigurationSection(field, TopLevelKeys.drain) else { return nil }
+        let notice: Duration? = section.duration("notice")
         return Self(
-            noticePeriod: section.duration("notice") ?? defaults.noticePeriod,
+            noticePeriod: notice ?? defaults.noticePeriod,
+            maxNoticePeriod: notice ?? defaults.maxNoticePeriod,
             deadline: section.duration("deadline") ?? defaults.deadline
         )
     }

@@ -138,6 +138,12 @@ extension Route.DirectResponse {
     }
 
     static func read(_ field: ConfigurationValue) -> Self? {
+        if field.isKeyword("readiness") { return Self(reportsReadiness: true) }
+        guard field.value.isEmpty || field.value.scalar == nil else {
+            field.reportExpected("readiness or a mapping such as {status: 200}")
+            return nil
+        }
+
         guard let section = ConfigurationSection(field, RouteKeys.respond) else { return nil }
         var response = Self()
         response.status = section.integer("status") ?? response.status

@@ -9,7 +9,7 @@ enum RouteKeys {
         Key("match", .section(match), .tenants), Key("pool", .text, .tenants),
         Key("pools", .list(.section(weightedTarget)), .tenants, only: .http),
         Key("split_key", requestKey, .tenants, only: .http), Key("redirect", .section(redirect), .tenants, only: .http),
-        Key("respond", .section(respond), .tenants, only: .http),
+        Key("respond", .either(.keyword(["readiness"]), .section(respond)), .tenants, only: .http),
         Key("files", .either(.directory, .section(files)), .rollouts, only: .http),
     ]
     /// The actions that run before a request is sent to the route's target.

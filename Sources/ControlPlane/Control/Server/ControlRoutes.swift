@@ -1,24 +1,6 @@
 import NIOHTTP1
 
 enum ControlRoutes {
-    /// The routes `/livez`, `/readyz` and its alias `/health`.
-    ///
-    /// If the host's Apus instances share the listening socket, `/readyz` succeeds while any of them is ready.
-    static func healthRoutes(
-        _ handlers: AdminHandlers,
-        isSharedSocket: Bool,
-        onProbe: @escaping @Sendable (String?) -> Void
-    )
-        -> [ControlServerRouter.Entry]
-    {
-        probeRoutes(handlers) { request in
-            onProbe(request.peerAddress)
-            guard isSharedSocket else { return try nodeReadinessResponse(handlers) }
-            let report = handlers.hostReadiness()
-            return try .json(report, status: report.ready ? .ok : .serviceUnavailable)
-        }
-    }
-
     /// The admin API routes: health probes, `/metrics`, the `/v1` reports and the commands.
     static func adminRoutes(_ handlers: AdminHandlers) -> [ControlServerRouter.Entry] {
         let reports = [
@@ -43,7 +25,7 @@ enum ControlRoutes {
                 try await CertificateRoutes.domains($0, handlers)
             },
         ]
-        let probes = probeRoutes(handlers) { _ in try nodeReadinessResponse(handlers) }
+        let probes = ProbeRoutes.routes(handlers)
         let explain = handlers.explainRequest.map(RequestDryRunAdminRoute.routes) ?? []
         let purge = handlers.purge.map(PurgeRoute.routes) ?? []
         return probes + reports + explain + purge + DashboardRoutes.routes(handlers)
@@ -71,25 +53,6 @@ enum ControlRoutes {
             throw ControlServerRouter.Rejection(.notFound, "no pool is named \"\(target.pool.prefix(64))\"")
         }
         return try .json(status)
-    }
-
-    private static func nodeReadinessResponse(_ handlers: AdminHandlers) throws -> ControlResponse {
-        let report = handlers.readiness()
-        return try .json(report, status: report.ready ? .ok : .serviceUnavailable)
-    }
-
-    private static func probeRoutes(
-        _ handlers: AdminHandlers,
-        readinessHandler: @escaping @Sendable (ControlRequest) throws -> ControlResponse
-    ) -> [ControlServerRouter.Entry] {
-        let live = get("/livez", .probe) {
-            let live = handlers.isLive()
-            return try .json(LivenessReport(live: live), status: live ? .ok : .serviceUnavailable)
-        }
-        return [live]
-            + ["/readyz", "/health"].map {
-                .init(method: .GET, path: .exactly($0), accessLevel: .probe, handler: readinessHandler)
-            }
     }
 
     private static func get(

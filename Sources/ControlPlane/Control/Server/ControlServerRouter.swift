@@ -55,6 +55,8 @@ struct ControlServerRouter: Sendable {
         case renewal
         /// Matches `/v1/pools/{pool}/backends`.
         case backendList
+        /// Matches `/readyz/{pool}`.
+        case poolReadiness
 
         func matches(_ path: String) -> Bool {
             switch self {
@@ -64,6 +66,7 @@ struct ControlServerRouter: Sendable {
             case .certificate: CertificatePath.matches(path)
             case .renewal: RenewalPath.matches(path)
             case .backendList: PoolBackendsAdminAPIPath.matches(path)
+            case .poolReadiness: ProbeRoutes.poolSegment(of: path) != nil
             }
         }
     }

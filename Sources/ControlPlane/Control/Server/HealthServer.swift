@@ -4,7 +4,7 @@ package import Logging
 package import NIOCore
 import ServiceLifecycle
 
-/// Serves `/livez`, `/readyz` and `/health` to the layer 4 load balancer in front of Apus.
+/// Serves the liveness and readiness probes of the layer 4 load balancer in front of Apus.
 ///
 /// It keeps running during shutdown, because it must respond with 503 while the node drains.
 package final class HealthServer: Service {
@@ -19,7 +19,7 @@ package final class HealthServer: Service {
     ///   - waitForSiblings: Returns once the state of the other instances is known. Until then, this node does not
     ///     accept on inherited sockets.
     ///   - shouldAccept: Returns false while probes are better left to another instance.
-    ///   - onProbe: Called with the peer's IP address for each readiness probe.
+    ///   - onProbe: Called with the peer's IP address and the probed pool, if any, for each readiness probe.
     ///   - sources: The handlers for reports.
     ///   - group: The event loop group to run on.
     ///   - logger: Receives actionable errors.
@@ -28,7 +28,7 @@ package final class HealthServer: Service {
         inherited: [CInt] = [],
         waitForSiblings: @escaping @Sendable () async throws -> Void = {},
         shouldAccept: @escaping @Sendable () -> Bool = { true },
-        onProbe: @escaping @Sendable (String?) -> Void = { _ in },
+        onProbe: @escaping @Sendable (_ address: String?, _ pool: String?) -> Void = { _, _ in },
         sources: AdminHandlers,
         group: any EventLoopGroup,
         logger: Logger
@@ -41,7 +41,7 @@ package final class HealthServer: Service {
                 waitUntilReady: waitForSiblings,
                 shouldAccept: shouldAccept
             ),
-            routes: ControlRoutes.healthRoutes(sources, isSharedSocket: !inherited.isEmpty, onProbe: onProbe),
+            routes: ProbeRoutes.routes(sources, isSharedSocket: !inherited.isEmpty, onProbe: onProbe),
             skipsProxyHeader: true,
             servesProbes: true,
             maxConnections: ControlServerLimits.maxHealthConnections,

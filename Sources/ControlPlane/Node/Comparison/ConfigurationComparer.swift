@@ -69,7 +69,7 @@ final class ConfigurationComparer: Service {
         let problems: [NodeProblem] = monitor.update(
             members,
             isInRollout: self.rollouts.isRolloutRunning,
-            drainTime: drain.noticePeriod + drain.deadline,
+            drainTime: drain.maxNoticePeriod + drain.deadline,
             now: StatisticsSampler.now
         )
         self.readiness.configurationMismatches.withLockedValue { $0 = problems }

@@ -42,14 +42,15 @@ final class SameHostInstanceCoordinator: Sendable {
         self.hasInheritedSockets = !sockets.isEmpty
         self.instanceFlags = InterprocessStatusFlags(on: sockets)
         self.instanceFlags.set(.inUse, to: true)
+        proxy.readinessResponder.observeProbes { [weak self] in self?.record($0) }
     }
 
     /// Watches for a host drain and exchanges state flags with the other instances, until the task is canceled.
     ///
-    /// `drainNotice` returns the current `drain.notice`.
-    func run(drainNotice: () -> Duration) async {
+    /// `drainSettings` returns the current `drain` section.
+    func run(drainSettings: () -> Configuration.Drain) async {
         repeat {
-            await self.updateActivity(drainNotice: drainNotice())
+            await self.updateActivity(drainNotice: self.noticePeriod(under: drainSettings(), isHostReady: false))
             self.syncInstanceFlags()
         } while await Ticker.wait(every: Self.updateInterval, until: { self.pollHostDrain() })
         self.drainController.stopWatching()
@@ -84,14 +85,19 @@ final class SameHostInstanceCoordinator: Sendable {
         }
     }
 
-    /// Publishes this instance's state flags, such as readiness, and passes those of the host's other instances to the
-    /// data plane.
+    /// Publishes this instance's state flags, such as readiness, to the host's other instances, and passes the
+    /// state of all instances to the data plane.
     func syncInstanceFlags() {
-        guard self.hasInheritedSockets else { return }
         // The lock keeps concurrent callers from publishing an outdated state.
         self.clientActivity.withLockedValue { activity in
-            let isHostDrained = self.drainController.hostDrainedAt != nil
             let isReady = self.readiness.report.ready
+            self.proxy.readinessResponder.update(
+                isInstanceReady: isReady,
+                isHostReady: isReady || self.instanceFlags.isSetByOthersOnAllSockets(.ready)
+            )
+            guard self.hasInheritedSockets else { return }
+
+            let isHostDrained = self.drainController.hostDrainedAt != nil
             let used: [InheritedSocket] = self.trafficSockets.filter(self.proxy.hasListener)
             self.proxy.sharedSocketPolicy.recordOtherInstanceStatus(
                 isAccepting: InterprocessStatusFlags(on: used).isSetByOthersOnAllSockets(.accepting),
@@ -125,20 +131,39 @@ final class SameHostInstanceCoordinator: Sendable {
 
     /// Whether this instance accepts readiness probes on the host's shared health socket.
     ///
-    /// False while it is stopping and another, ready instance can respond instead.
+    /// False while it is starting or stopping and another, ready instance can respond instead. A starting instance
+    /// does not know the health of its pools yet.
     var shouldAcceptProbes: Bool {
-        !self.readiness.isShuttingDown || !self.instanceFlags.isSetByOthersOnAllSockets(.ready)
+        let isServing: Bool = self.readiness.areListenersOpen && !self.readiness.isShuttingDown
+        return isServing || !self.instanceFlags.isSetByOthersOnAllSockets(.ready)
     }
 
-    func recordProbe(from address: String?, isSocketShared: Bool) {
-        let instances = isSocketShared ? self.readiness.sameHostInstances.count(where: \.isAlive) + 1 : 1
-        self.probeRateTracker.withLockedValue {
-            $0.recordProbe(from: address, instancesSharingSocket: instances, at: .now)
-        }
+    func record(_ probe: ReadinessProbe) {
+        let instances = probe.isSocketShared ? self.readiness.sameHostInstances.count(where: \.isAlive) + 1 : 1
+        self.probeRateTracker.withLockedValue { $0.record(probe, instancesSharingSocket: instances, at: .now) }
     }
 
     /// The longest readiness probe interval among the layer 4 load balancers in front of this host, if known.
     var probeInterval: Duration? { self.probeRateTracker.withLockedValue { $0.longestInterval(at: .now) } }
+
+    /// Returns the notice period that the probes of this instance call for, once it is unready.
+    ///
+    /// While the host is ready, probes on shared sockets keep passing and need no notice.
+    func noticePeriod(under drain: Configuration.Drain, isHostReady: Bool) -> Duration {
+        let gap: Duration? = self.probeRateTracker.withLockedValue {
+            $0.longestGap(includingSharedSockets: !isHostReady, at: .now)
+        }
+        return drain.noticePeriod(forProbeInterval: gap)
+    }
+
+    /// Waits for the notice period of this instance's shutdown.
+    ///
+    /// The host's readiness counts only at the end of the shorter period, since its instances may be stopped together.
+    func waitForNoticePeriod(under drain: Configuration.Drain) async {
+        let end: ContinuousClock.Instant = .now + self.noticePeriod(under: drain, isHostReady: false)
+        try? await Task.sleep(for: self.noticePeriod(under: drain, isHostReady: true))
+        while .now < end, !self.readinessReport.ready, await Ticker.wait(every: Self.updateInterval) {}
+    }
 
     // MARK: Admin API
 

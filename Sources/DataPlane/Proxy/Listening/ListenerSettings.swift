@@ -25,6 +25,8 @@ struct ListenerSettings: Sendable {
     let otherTrustedHeaders: HeaderNameSet
     /// The router of a TCP listener; nil for other protocols.
     let tcpRouter: TCPRouter?
+    /// Whether the listener uses systemd's sockets, which the host's instances share.
+    let isSocketShared: Bool
     var peerPolicy: PeerPolicy
     let limitsAndTimeouts: ListenerLimits
     let hostForRequestsWithoutHost: [UInt8]
@@ -141,6 +143,7 @@ struct ListenerSettings: Sendable {
         self.servers = limits.poolIdentityHeaders.servers
         self.otherTrustedHeaders = HeaderNameSet(listener.otherTrustedHeaders)
         self.tcpRouter = listener.tcpRoutes.map { TCPRouter($0) }
+        self.isSocketShared = listener.systemdSocketName != nil
         self.peerPolicy = PeerPolicy(listener)
         self.limitsAndTimeouts = ListenerLimits(listener)
         self.hostForRequestsWithoutHost = Array(fallbackHost.utf8)

@@ -79,6 +79,7 @@ final class Worker: @unchecked Sendable {
     var uploadSpool: UploadSpool = UploadSpool(directory: "", maxBytesInMemory: 0)
     var optionalMemory: OptionalMemory = OptionalMemory()
     var memoryGuard: MemoryGuard?
+    var readinessResponder: ReadinessResponder = ReadinessResponder()
     private(set) var allWorkers: [Worker] = []
     private var wallClock = WallClock()
 

@@ -127,7 +127,7 @@ extension Route.Target {
             )
         case .named(let text, _): text
         case .redirect: "redirect"
-        case .respond: "fixed response"
+        case .respond(let response): response.reportsReadiness ? "readiness" : "fixed response"
         }
     }
 }

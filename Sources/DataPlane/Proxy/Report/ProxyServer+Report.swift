@@ -244,6 +244,14 @@ extension ProxyServer {
             .map(\.settings.name)
     }
 
+    /// Whether a pool has a usable backend, as `critical` requires; nil for an unknown pool.
+    package func hasUsableBackend(inPool name: String) -> Bool? {
+        let pool: SharedPoolState? = self.state.withLockedValue { state in
+            state.poolIndices[name].map { state.supervisors[$0].sharedPool }
+        }
+        return pool?.hasReachedUsableBackend.withLockedValue { $0 }
+    }
+
     private func poolReport(
         _ sharedPool: SharedPoolState,
         _ loopMetrics: MergedLoopMetrics,

@@ -12,6 +12,7 @@ package final class RouteActions: Sendable {
         case dynamicPool(DynamicPoolSelector)
         case redirect(RedirectResponse)
         case respond(PreparedDirectResponse)
+        case readiness
     }
 
     package let routePosition: RouteTablePosition
@@ -50,6 +51,7 @@ package final class RouteActions: Sendable {
             case .split(let shares, let key): .split(WeightedSplit(shares, hashKeySource: key))
             case .named(let text, let pools): .dynamicPool(DynamicPoolSelector(text, poolIndicesByName: pools))
             case .redirect(let redirect): .redirect(RedirectResponse(redirect, match: route.match))
+            case .respond(let response) where response.reportsReadiness: .readiness
             case .respond(let response): .respond(PreparedDirectResponse(response))
             }
         self.mirror = route.mirror

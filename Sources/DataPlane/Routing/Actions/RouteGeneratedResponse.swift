@@ -57,7 +57,18 @@ package struct PreparedDirectResponse: Sendable {
     /// The 404 for a missing file on a route that only serves static files.
     package static let missingFile = Self(response: .error(404))
 
+    /// The responses of `respond: readiness`.
+    package static let ready: Self = Self(probeStatus: 200, body: "ready\n")
+    package static let notReady: Self = Self(probeStatus: 503, body: "not ready\n")
+
     private init(response: RouteGeneratedResponse) { self.response = response }
+
+    private init(probeStatus: Int, body: String) {
+        let noStore: Route.HeaderLine = Route.HeaderLine(name: "Cache-Control", value: "no-store")
+        var response = Self(Route.DirectResponse(status: probeStatus, body: body, headers: [noStore])).response
+        response.forbidsCaching = true
+        self.init(response: response)
+    }
 
     init(_ fixed: Route.DirectResponse) {
         var head = "HTTP/1.1 \(fixed.status) \(ReasonPhrase.forStatus(fixed.status))\r\n"

@@ -38,7 +38,7 @@ package final class RouteSettings: Sendable {
     package let isLogged: Bool
     /// Whether each attempt carries its backend's host in the Host header.
     package let usesBackendHost: Bool
-    /// The status of the route's `respond`, if it has one.
+    /// The status of the route's `respond`, if it has one; for `readiness`, that of an unready node.
     package let respondStatus: Int?
     /// The applications of the route's FastCGI pools, by pool name.
     package let fastCGIByPool: [String: FastCGIApplication]
@@ -53,7 +53,11 @@ package final class RouteSettings: Sendable {
             case .low: .low
             }
         self.usesBackendHost = route.rewrite.host == Route.Rewrite.backendHost
-        self.respondStatus = if case .respond(let response) = route.target { response.status } else { nil }
+        self.respondStatus =
+            switch route.target {
+            case .respond(let response): response.reportsReadiness ? 503 : response.status
+            default: nil
+            }
         self.responseSettings = responsePolicy
         let headers = HeaderEdits(route.requestHeaders)
         let path = route.rewrite.path.map { PathRewrite($0, match: route.match) }

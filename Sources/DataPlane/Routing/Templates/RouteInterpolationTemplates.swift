@@ -160,6 +160,7 @@ package final class RouteInterpolationTemplates: Sendable {
                     expandedQuery: query
                 )
             }
+            guard !fixed.reportsReadiness else { break }
             if let body = self.responseBodyTemplate { fixed.body = body.render(using: resolver) }
             for (index, template) in self.directResponseHeaderTemplates.enumerated() {
                 if let template { fixed.headers[index].value = template.render(using: resolver) }

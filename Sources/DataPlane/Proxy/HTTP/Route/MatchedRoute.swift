@@ -53,6 +53,7 @@ struct MatchedRoute {
             return redirect.response(for: exchange.requestView(rawHead)).map { .response($0) }
                 ?? .unrouted(.malformedRequest)
         case .respond(let fixed): return .response(fixed.response)
+        case .readiness: return .response(exchange.worker.readinessResponder.respond(to: exchange, on: self.actions))
         }
         exchange.usePool(exchange.snapshot.pool(at: index))
         if let timeout = self.actions.settings.requestTimeout { RequestTimer.start(for: exchange, timeout: timeout) }
