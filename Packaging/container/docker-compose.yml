@@ -16,7 +16,7 @@ x-apus: &apus
   tmpfs: ["/run/apus:uid=65532,gid=65532,mode=0755"]
   restart: unless-stopped
   # Longer than drain.notice and drain.deadline together.
-  stop_grace_period: 45s
+  stop_grace_period: 55s
 
 services:
   front:

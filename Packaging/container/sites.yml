@@ -21,7 +21,7 @@ services:
     volumes: ["./sites:/etc/apus:ro", "state:/var/lib/apus"]
     networks: [default, engine]
     # Longer than drain.notice and drain.deadline together.
-    stop_grace_period: 45s
+    stop_grace_period: 55s
 
   # A filtering proxy between the node and the Docker socket, which is owned by root.
   engine:

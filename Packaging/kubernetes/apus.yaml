@@ -72,7 +72,7 @@ spec:
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9903"}
     spec:
       # Longer than drain.notice and drain.deadline together.
-      terminationGracePeriodSeconds: 45
+      terminationGracePeriodSeconds: 55
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532

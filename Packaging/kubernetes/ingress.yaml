@@ -195,7 +195,7 @@ spec:
     spec:
       serviceAccountName: apus
       # Longer than drain.notice and drain.deadline together.
-      terminationGracePeriodSeconds: 45
+      terminationGracePeriodSeconds: 55
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532

@@ -71,11 +71,13 @@ log: {access: stdout}
 {{/* The seconds after which Kubernetes kills a pod that is shutting down. */}}
 {{- define "apus.gracePeriod" -}}
 {{- $drain := (.Values.config).drain | default dict }}
-{{- $milliseconds := add (include "apus.milliseconds" (list $drain.notice 5000)) (include "apus.milliseconds" (list $drain.deadline 30000)) }}
-{{- $seconds := div (add $milliseconds 999) 1000 }}
+{{- $deadline := include "apus.milliseconds" (list $drain.deadline 30000) }}
+{{- /* The default notice is 5 s, and up to 15 s if a load balancer probes slowly. */}}
+{{- $seconds := div (add (include "apus.milliseconds" (list $drain.notice 5000)) $deadline 999) 1000 }}
+{{- $longest := div (add (include "apus.milliseconds" (list $drain.notice 15000)) $deadline 999) 1000 }}
 {{- $explicit := .Values.terminationGracePeriodSeconds }}
 {{- if kindIs "invalid" $explicit }}
-{{- add $seconds 10 }}
+{{- add $longest 10 }}
 {{- else if le (int64 $explicit) $seconds }}
 {{- fail (printf "terminationGracePeriodSeconds must exceed the %d s of config.drain.notice and config.drain.deadline; raise it or leave it unset" $seconds) }}
 {{- else }}
