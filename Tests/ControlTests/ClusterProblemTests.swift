@@ -267,6 +267,16 @@ struct ClusterProblemTests {
         #expect(lines(overview) == (quorum == "redundant" ? [] : [warning]))
     }
 
+    @Test("too few witnesses are a warning that names the quorum, and notes are none", arguments: [true, false])
+    func witnesses(areTooFew: Bool) {
+        var overview = overview()
+        (overview.cluster, overview.report.pools[0].active) = (ClusterStatus(), ActiveBackendReport())
+        overview.report.pools[0].active?.quorum = areTooFew ? "too_few_witnesses" : nil
+        overview.report.pools[0].active?.notes = ["a risk"]
+        #expect(lines(overview).map { $0.contains("set single_active.quorum") } == (areTooFew ? [true] : []))
+        #expect(overview.report.pools[0].active?.lines == ["none chosen yet", "note: a risk"])
+    }
+
     @Test("a pool without a usable backend says why each is unused")
     func unused() {
         var overview = overview([.up, .draining])

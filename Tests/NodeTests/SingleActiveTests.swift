@@ -129,7 +129,7 @@ struct SingleActiveTests {
         }
     }
 
-    @Test func a_saved_host_is_listed_and_can_be_forgotten() async throws {
+    @Test func a_saved_host_is_listed_and_named_and_can_be_forgotten() async throws {
         let backends = try [Backend.lineEcho("a"), Backend.refusing(), Backend.refusing()]
         let servers = zip(["a", "b", "c"], backends).map { "{name: \($0), address: '\($1.address)'}" }
         let keys = "single_active: true, health_check: {type: tcp, interval: 100ms}, queue: {timeout: 60s}"
@@ -151,6 +151,9 @@ struct SingleActiveTests {
             )
             try await two.until(lost, is: 1)
             #expect(try await two.members().map { "\($0.name) \($0.state)" } == ["two alive", "one dead"])
+            #expect(try await two.admin("/v1/pools").text.contains("no response from host 1;"))
+            let drain = try await two.put("/v1/pools/main/backends/c", #"{"drain": true}"#)
+            #expect(drain.text.contains(#""one":"host 1 does not respond"#))
 
             _ = try await two.delete("/v1/members/one", over: cluster.adminSocket(of: "two"))
             #expect(try await two.members().map(\.name) == ["two"])

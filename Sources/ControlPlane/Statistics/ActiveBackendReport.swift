@@ -4,6 +4,8 @@ package struct ActiveBackendReport: Sendable, Equatable, Codable {
         case redundant
         /// Losing or restarting one more voter closes all sessions.
         case noSpareHost = "no_spare_host"
+        /// Without the setting, losing one of two hosts stops writes because most servers do not respond.
+        case tooFewWitnesses = "too_few_witnesses"
         case lost
     }
 
@@ -17,7 +19,7 @@ package struct ActiveBackendReport: Sendable, Equatable, Codable {
     package var isSwitching: Bool = false
     /// Why members may not be using the backend, by member name.
     package var disagreements: [String: String] = [:]
-    /// The raw value of a ``Quorum``, which without that setting is nil or `lost`.
+    /// The raw value of a ``Quorum``, which without that setting is nil, `too_few_witnesses` or `lost`.
     package var quorum: String?
     /// The members that currently report no such `single_active` pool; not part of the JSON.
     package var nonparticipants: [String] = []
@@ -27,16 +29,24 @@ package struct ActiveBackendReport: Sendable, Equatable, Codable {
         set { nonemptyWarnings = newValue.isEmpty ? nil : newValue }
     }
     private var nonemptyWarnings: [String]?
+    /// The single failures that would stop writes or allow two writers.
+    package var notes: [String] {
+        get { nonemptyNotes ?? [] }
+        set { nonemptyNotes = newValue.isEmpty ? nil : newValue }
+    }
+    private var nonemptyNotes: [String]?
 
     private enum CodingKeys: String, CodingKey {
         case backend, reason, decider = "decided_by", isSwitching = "switching", disagreements, quorum
-        case nonemptyWarnings = "warnings"
+        case nonemptyWarnings = "warnings", nonemptyNotes = "notes"
     }
 
     package init() {}
 
-    /// The report as one line of text.
-    package var summary: String { warnings.reduce(choiceSummary) { "\($0); warning: \($1)" } }
+    /// The choice and the warnings as one line of text, and a line for each note.
+    package var lines: [String] { [summary] + notes.map { "note: \($0)" } }
+
+    private var summary: String { warnings.reduce(choiceSummary) { "\($0); warning: \($1)" } }
 
     private var choiceSummary: String {
         guard let backend, let reason, let decider else { return "none chosen yet" }

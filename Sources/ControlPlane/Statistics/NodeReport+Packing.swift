@@ -51,6 +51,7 @@ extension ActiveBackendReport: BinaryPackable {
         packer.packStrings(&warnings)
         packer.packString(&quorum)
         packer.packStrings(&nonparticipants)
+        packer.packStrings(&notes)
     }
 }
 

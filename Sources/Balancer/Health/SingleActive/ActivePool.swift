@@ -70,6 +70,18 @@ struct ActivePool: Sendable {
                 entry.isFenced ? "no quorum: \(claim.hostCount) of the required \($0) hosts confirm the backend" : nil
             } ?? witnessRule.failure
         status.gate.lacksQuorum = entry.isFenced || !witnessRule.isMet(now: view.now)
+        status.risks = risks(input, in: view)
+    }
+
+    private func risks(_ input: ActiveStateMachine.Input, in view: ActiveView) -> [ActiveRisk] {
+        let layout: ActiveLayout = ActiveLayout(
+            input,
+            hosts: roster.countedHosts(in: view),
+            removedServers: witnessRule.discovered.removed.count,
+            in: view
+        )
+        guard input.witnesses == nil else { return layout.witnessRisks }
+        return layout.risks(quorum: entry.quorum ?? 1, hasSpareHost: status.spareHosts != 0 || entry.isFenced)
     }
 
     // MARK: The choice

@@ -60,6 +60,7 @@ package struct ActiveStateMachine: Sendable {
         package internal(set) var nonparticipants: [String] = []
         /// The settings that may allow two writers.
         package internal(set) var warnings: [String] = []
+        package internal(set) var risks: [ActiveRisk] = []
         /// The pool's earlier names, under which sessions may still be open.
         package internal(set) var formerNames: [String] = []
         /// The backends whose health must be checked at once.
@@ -122,6 +123,13 @@ package struct ActiveStateMachine: Sendable {
         return states.values.reduce(into: [:]) { all, pool in
             all.merge(pool.roster.members { !known.contains($0) }) { $1 }
         }
+    }
+
+    /// Returns the hosts that may be serving a pool without hearing of a switch, by member name.
+    package func silentMembers(pool: String) -> [String: String] {
+        guard let state = states[pool] else { return [:] }
+        for case .silentHosts(let hosts) in state.status.risks { return state.roster.members(on: hosts.contains) }
+        return [:]
     }
 
     /// Stops counting a member that is gone for good.

@@ -93,8 +93,13 @@ extension PoolReport {
         )
     }
 
-    /// Warns that the quorum of a `single_active` pool needs every host that still votes.
+    /// Warns that a `single_active` pool needs every host that still votes.
     var spareHostProblem: ClusterProblem? {
+        if active?.quorum == ActiveBackendReport.Quorum.tooFewWitnesses.rawValue {
+            let text: Part = " stops all writes if one of its two hosts fails, since most of its servers do not respond"
+            let remedy: Part = "; add a third host, or set single_active.quorum (off allows two writers in a partition)"
+            return ClusterProblem(.warning, .noSpareHost, [pool, text, remedy])
+        }
         guard active?.quorum == ActiveBackendReport.Quorum.noSpareHost.rawValue else { return nil }
         let text: Part = " has no spare host: restarting or losing a voter closes all sessions"
         return ClusterProblem(.warning, .noSpareHost, ["the quorum of ", pool, text])

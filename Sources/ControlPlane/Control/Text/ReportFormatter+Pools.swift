@@ -77,7 +77,7 @@ extension ReportFormatter {
 
     private static func activeLines(_ pools: [PoolReport]) -> [String] {
         var table: TextTable = TextTable([("POOL", .left), ("ACTIVE BACKEND", .left)])
-        for pool in pools { if let active = pool.active { table.add([pool.name, active.summary]) } }
+        for pool in pools { for line in pool.active?.lines ?? [] { table.add([pool.name, line]) } }
         return pools.contains { $0.active != nil } ? [""] + table.lines : []
     }
 

@@ -29,7 +29,7 @@ package enum ReportFormatter {
             summary.add(["Listener", "\(listener.name) on \(listener.address)"])
         }
         for (pool, active) in (report.activeBackends ?? [:]).sorted(by: { $0.key < $1.key }) {
-            summary.add(["Active", "\(pool): \(active.summary)"])
+            for line in active.lines { summary.add(["Active", "\(pool): \(line)"]) }
         }
         var checks = TextTable([("CHECK", .left), ("OK", .left), ("DETAIL", .left)])
         // Omit the "draining" readiness check: the summary already shows it, and a passing row would suggest that the

@@ -89,7 +89,15 @@ final class SingleActiveService: Service {
         let report: ActiveReport = self.machine.withLockedValue { $0.report }
         let responses: [String: ActiveReport] = await self.rpc.call(Self.topic, report, expecting: ActiveReport.self)
         let reason: String = "it does not respond, so its sessions may outlast a switch of the active backend"
-        return Dictionary(self.rpc.unresponsiveMembers(excluding: responses.keys).map { ($0, reason) }) { $1 }
+        let unresponsive: [(String, String)] = self.rpc.unresponsiveMembers(excluding: responses.keys).map {
+            ($0, reason)
+        }
+        // Gossip takes a member whose cluster port is blocked for dead.
+        return self.machine.withLockedValue { $0.silentMembers(pool: pool) }
+            .mapValues {
+                "host \($0) does not respond; if it still runs, it keeps its active backend, so a switch allows two writers"
+            }
+            .merging(unresponsive) { silent, _ in silent }
     }
 
     func run() async throws {

@@ -116,9 +116,11 @@ extension ActiveBackendReport {
         (self.backend, self.reason) = (status.gate.backend, status.choice?.reason.rawValue)
         (self.decider, self.isSwitching) = (status.choice?.decider, status.gate.isSwitching)
         (self.disagreements, self.nonparticipants) = (status.disagreements, status.nonparticipants)
-        let quorum: Quorum? =
-            status.missingQuorum != nil ? .lost : status.spareHosts.map { $0 == 0 ? .noSpareHost : .redundant }
+        var quorum: Quorum? = status.spareHosts.map { $0 == 0 ? .noSpareHost : .redundant }
+        for case .tooFewWitnesses in status.risks { quorum = .tooFewWitnesses }
+        if status.missingQuorum != nil { quorum = .lost }
         self.quorum = quorum?.rawValue
         self.warnings = [status.missingQuorum].compactMap(\.self) + status.warnings
+        self.notes = status.risks.map(\.description)
     }
 }
