@@ -154,16 +154,23 @@ package final class ClusterService: Service {
     ///   - subject: The backend property to override.
     ///   - value: The new value, or nil to clear the override.
     ///   - expiry: The expiry in milliseconds since 1970, or nil for none.
+    ///   - targets: The server that the subject names.
     /// - Returns: False if there are too many overrides or the service is not running.
     @discardableResult
-    package func setOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64? = nil) async -> Bool {
+    package func setOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64? = nil, targets: [BackendOverride.Target] = []) async -> Bool {
         let runner = self.gossipDriver
         let isApplied = try? await self.eventLoop.submit {
             guard runner.lifecycle == .running else { return false }
-            runner.dispatch(.setOverride(subject, value: value, expiry: expiry))
+            runner.dispatch(.setOverride(subject, value: value, expiry: expiry, targets: targets))
             return runner.view?.overrides.first { $0.subject == subject }?.value == value
         }.get()
         return isApplied ?? false
+    }
+
+    /// Stores the targets of these overrides, except of those that have been replaced meanwhile.
+    package func setOverrideTargets(from retargeted: [BackendOverride]) {
+        let runner: GossipStateMachineDriver = self.gossipDriver
+        self.eventLoop.execute { runner.dispatch(.setOverrideTargets(retargeted)) }
     }
 
     /// Returns the active backend overrides, sorted by ``BackendOverride/Subject``.

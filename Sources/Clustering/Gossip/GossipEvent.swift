@@ -52,7 +52,9 @@ package enum GossipEvent: Sendable {
     /// An operator overrode a backend's weight, drain state or pool membership through this node.
     ///
     /// A nil value clears the override.
-    case setOverride(BackendOverride.Subject, value: UInt32?, expiry: UInt64?)
+    case setOverride(BackendOverride.Subject, value: UInt32?, expiry: UInt64?, targets: [BackendOverride.Target] = [])
+    /// This node found new targets for these overrides.
+    case setOverrideTargets([BackendOverride])
     /// Overrides that this node saved before its restart, to be shared with the cluster again.
     case restoreOverrides([BackendOverride])
     /// An operator permanently removed a member that is dead or has left.

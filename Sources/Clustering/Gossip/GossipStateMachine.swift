@@ -167,7 +167,9 @@ package struct GossipStateMachine: Sendable {
         case .addresses(let addresses): setLocalAddresses(addresses)
         case .load(let report): setLocalLoad(report)
         case .healthReports(let healthReports): setLocalHealthReports(healthReports)
-        case .setOverride(let subject, let value, let expiry): setBackendOverride(subject, value: value, expiry: expiry)
+        case .setOverride(let subject, let value, let expiry, let targets):
+            setBackendOverride(subject, value: value, expiry: expiry, targets: targets)
+        case .setOverrideTargets(let overrides): setOverrideTargets(from: overrides)
         case .restoreOverrides(let overrides): restoreOverrides(overrides)
         case .forgetMember(let name): forgetMember(named: name)
         case .surveyConnectivity: surveyConnectivity()

@@ -108,6 +108,7 @@ extension Node {
             logger: context.logger
         )
         overrideCleanup.setCluster(cluster)
+        dataPlane.onOverridesRetargeted = { [weak cluster] in cluster?.setOverrideTargets(from: $0) }
         guard section != nil else { return cluster }
         discovery.setPeerFallbackLookups(PeerAssistedDiscoveryLookups(of: cluster))
         certificates.enableClusterSharing(over: cluster)

@@ -46,8 +46,10 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     package let singleActiveSignal: (stream: AsyncStream<Void>, continuation: AsyncStream<Void>.Continuation) =
         AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     private var liveMembers: [ClusterView.Member] = []
-    /// Operator overrides of backends, by pool name.
-    private var overridesByPoolName: [String: [BackendOverride]] = [:]
+    private var overrideTable: OverrideTable = OverrideTable()
+    private var isRetargetingScheduled: Bool = false
+    /// Called with the overrides whose targets have changed, so that they are stored.
+    package var onOverridesRetargeted: (([BackendOverride]) -> Void)?
     /// Members whose own health checks or network appear to be broken.
     private var faultyMembers: Set<String> = []
     /// When each member began its current cycle of load reports, which together cover all of its pools.
@@ -139,12 +141,18 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
             self.inFlightCountBroadcaster.removePool(supervisor)
             self.outcomeCollector.remove(supervisor)
             self.poolIndexByGossipID[GossipKeyHasher.poolKey(supervisor.sharedPool.settings.name)] = nil
+            self.overrideTable.pools[supervisor.sharedPool.settings.name] = nil
             for key in supervisor.backendList.gossipIDs { self.poolIndexByBackend[key] = nil }
         }
         for (pool, supervisor) in patch.changes {
             self.poolIndexByGossipID[self.loadTable.samplers[pool].poolGossipID] = pool
+            self.overrideTable.pools[supervisor.sharedPool.settings.name] = OverrideTable.PoolEntry(
+                supervisor.sharedPool.configuration,
+                backends: supervisor.backendList.configuredBackends
+            )
             for key in supervisor.backendList.gossipIDs { self.poolIndexByBackend[key] = pool }
         }
+        let haveOverridesChanged: (String) -> Bool = self.overrideTable.regroup(self.overrideTable.all)
         for supervisor in coming {
             self.connectionLimitEnforcer.register(supervisor, backendList: supervisor.backendList)
             self.outcomeCollector.watch(supervisor)
@@ -158,6 +166,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
             supervisor.setActiveStatus(old?.activeStatus)
             self.applyOverrides(to: supervisor)
         }
+        if !self.overrideTable.all.isEmpty { self.applyOverrides(toPoolsWhere: haveOverridesChanged) }
     }
 
     /// Replaces a pool's backends and applies the cluster state to them.
@@ -170,11 +179,14 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
             .flatMap {
                 self.supervisors[$0] === supervisor ? $0 : nil
             }
+        let entry: OverrideTable.PoolEntry = OverrideTable.PoolEntry(supervisor.sharedPool.configuration, backends: backends)
         supervisor.replaceBackends(with: backends) { backendList in
             if pool != nil { self.connectionLimitEnforcer.register(supervisor, backendList: backendList) }
-            return backendList.overridesByBackend(self.overridesByPoolName[supervisor.sharedPool.settings.name])
+            return backendList.overridesByBackend(self.overrideTable.overrides(in: entry))
         }
         guard let pool else { return }
+        self.overrideTable.pools[entry.name] = entry
+        if !entry.isDynamic { self.scheduleRetargeting() }
         let backendList = supervisor.backendList
         for index in backendList.removedIndices(from: before) { self.poolIndexByBackend[before.gossipIDs[index]] = nil }
         for (key, former) in zip(backendList.gossipIDs, backendList.indicesInPreviousList) where former == nil {
@@ -188,7 +200,11 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         return self.supervisors[pool].backendList.index(of: key).map { (pool, $0) }
     }
 
-    private func indices(bySoleAddress subject: BackendOverride.Subject) -> (pool: Int, backend: Int)? {
+    /// Returns the indices of the backend that has a subject's name or, as its sole address, that address.
+    private func indices(of subject: BackendOverride.Subject) -> (pool: Int, backend: Int)? {
+        if let named = self.indices(of: GossipKeyHasher.backendKey(subject.backend, inPool: subject.pool)) {
+            return named
+        }
         guard let pool = self.poolIndexByGossipID[GossipKeyHasher.poolKey(subject.pool)] else { return nil }
         return self.supervisors[pool].backendList.indicesBySoleAddress[subject.backend].map { (pool, $0) }
     }
@@ -209,18 +225,38 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     }
 
     package func apply(_ overrides: [BackendOverride]) {
-        let before = self.overridesByPoolName
-        self.overridesByPoolName = Dictionary(grouping: overrides, by: \.subject.pool)
-        for supervisor in self.supervisors {
-            let name = supervisor.sharedPool.settings.name
-            if before[name] != self.overridesByPoolName[name] { self.applyOverrides(to: supervisor) }
+        guard overrides != self.overrideTable.all else { return }
+        self.applyOverrides(toPoolsWhere: self.overrideTable.regroup(overrides))
+    }
+
+    /// Returns the targets for a new override.
+    package func targets(of subject: BackendOverride.Subject) -> [BackendOverride.Target] {
+        self.overrideTable.target(named: subject.backend, inPool: subject.pool).map { [$0] } ?? []
+    }
+
+    private func applyOverrides(toPoolsWhere hasChanged: (String) -> Bool) {
+        for supervisor in self.supervisors where hasChanged(supervisor.sharedPool.settings.name) {
+            self.applyOverrides(to: supervisor)
         }
+        self.scheduleRetargeting()
     }
 
     private func applyOverrides(to supervisor: PoolSupervisor) {
-        supervisor.apply(
-            supervisor.backendList.overridesByBackend(self.overridesByPoolName[supervisor.sharedPool.settings.name])
-        )
+        let pool: OverrideTable.PoolEntry? = self.overrideTable.pools[supervisor.sharedPool.settings.name]
+        supervisor.apply(supervisor.backendList.overridesByBackend(pool.map(self.overrideTable.overrides(in:))))
+    }
+
+    /// Updates the overrides' targets after the current task, which may be halfway through a reload.
+    private func scheduleRetargeting() {
+        guard self.onOverridesRetargeted != nil, !self.overrideTable.all.isEmpty, !self.isRetargetingScheduled,
+            let eventLoop = self.supervisors.first?.eventLoop
+        else { return }
+        self.isRetargetingScheduled = true
+        eventLoop.execute {
+            self.isRetargetingScheduled = false
+            let retargeted: [BackendOverride] = self.overrideTable.retargeted()
+            if !retargeted.isEmpty { self.onOverridesRetargeted?(retargeted) }
+        }
     }
 
     // MARK: Reports to members
@@ -249,9 +285,9 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         (load.backendCounts, load.poolRates) = (self.loadTable.backendInFlightCounts, self.loadTable.poolRequestRates)
         for count in load.backendCounts { load.inFlight &+= count.inFlight }
         // Members remove an override once no load report lists its backend.
-        for override in self.overridesByPoolName.values.joined() {
+        for override in self.overrideTable.all {
             let key: BackendKey = GossipKeyHasher.backendKey(override.subject.backend, inPool: override.subject.pool)
-            guard let (pool, backend) = self.indices(of: key) ?? self.indices(bySoleAddress: override.subject)
+            guard let (pool, backend) = self.indices(of: override.subject) ?? self.indices(of: override.currentSubjects[0])
             else { continue }
             load.essentialCounts.append(
                 .init(

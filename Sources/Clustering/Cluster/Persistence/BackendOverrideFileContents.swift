@@ -8,7 +8,11 @@ import Gossip
 ///
 ///     apus overrides 1
 ///     drain 1 1764057600000.0 - lb-1 api 10.0.1.10:8000
-///     end 1 9ae16a3b2f90404f
+///     target drain 1764057600000.0 api 10.0.1.10:8000 api first 10.0.1.10:8000 []
+///     end 2 9ae16a3b2f90404f
+///
+/// A `target` line repeats its override's operation, time, pool and backend, since a release that only preserves the
+/// line may replace the override. The fields of ``BackendOverride/Target`` follow.
 struct BackendOverrideFileContents: Equatable, Sendable {
     /// The maximum file size in bytes, more than any cluster needs.
     static let maxFileBytes = 32 << 20
@@ -25,12 +29,22 @@ struct BackendOverrideFileContents: Equatable, Sendable {
 
     /// Parses the contents of a file that stores backend overrides of the given kind.
     init(_ bytes: [UInt8], _ kind: BackendOverride.Kind) throws(StateFile.FormatError) {
+        var targetsByPrefix: [String: [BackendOverride.Target]] = [:]
         for line in try Self.framing(kind).decode(bytes) {
-            if let backendOverride = Self.parseOverride(line, kind) {
+            let fields: [String] = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
+                .map { String(decoding: $0, as: UTF8.self) }
+            if let backendOverride = Self.parseOverride(fields, kind) {
                 self.overrides.append(backendOverride)
+            } else if let (prefix, target) = Self.parseTarget(fields) {
+                targetsByPrefix[prefix, default: []].append(target)
             } else {
                 self.unknownLines.append(Array(line))
             }
+        }
+
+        guard !targetsByPrefix.isEmpty else { return }
+        for index in self.overrides.indices {
+            self.overrides[index].targets = targetsByPrefix[Self.targetPrefix(of: self.overrides[index])] ?? []
         }
     }
 
@@ -49,16 +63,44 @@ struct BackendOverrideFileContents: Equatable, Sendable {
             ]
             return Array(fields.joined(separator: " ").utf8)
         }
-        return Self.framing(kind).encode(lines + self.unknownLines)
+        return Self.framing(kind).encode(lines + self.overrides.flatMap(Self.targetLines) + self.unknownLines)
+    }
+
+    private static func targetPrefix(of backendOverride: BackendOverride) -> String {
+        let (subject, time): (BackendOverride.Subject, HybridTime) = (backendOverride.subject, backendOverride.time)
+        let operation: String = backendOverride.kind.operationNamesByCode[Int(backendOverride.wireValue.opcode)]
+        return "target \(operation) \(time.milliseconds).\(time.counter) "
+            + "\(PercentEncoding.encode(subject.pool)) \(PercentEncoding.encode(subject.backend))"
+    }
+
+    private static func targetLines(of backendOverride: BackendOverride) -> [[UInt8]] {
+        backendOverride.targets.map { target in
+            let names: [String] = [target.pool, target.backend, target.address].map { PercentEncoding.encode($0) }
+            let keys: String? = target.otherPools?.map { String($0.rawValue, radix: 16) }.joined(separator: ",")
+            let otherPools: String = keys.map { "[\($0)]" } ?? Self.nilPlaceholder
+            return Array("\(Self.targetPrefix(of: backendOverride)) \(names.joined(separator: " ")) \(otherPools)".utf8)
+        }
+    }
+
+    private static func parseTarget(_ fields: [String]) -> (prefix: String, target: BackendOverride.Target)? {
+        guard fields.count == 9, fields[0] == "target", let pool = PercentEncoding.decode(fields[5]),
+            let backend = PercentEncoding.decode(fields[6]), let address = PercentEncoding.decode(fields[7])
+        else { return nil }
+        let keys: [PoolKey] = fields[8].dropFirst().dropLast().split(separator: ",").compactMap {
+            UInt64($0, radix: 16).map { PoolKey(rawValue: $0) }
+        }
+        let otherPools: [PoolKey]? = fields[8] == Self.nilPlaceholder ? nil : keys
+        return (
+            fields.prefix(5).joined(separator: " "),
+            BackendOverride.Target(pool: pool, backend: backend, address: address, otherPools: otherPools)
+        )
     }
 
     private static func framing(_ kind: BackendOverride.Kind) -> LineFraming {
         LineFraming(header: "apus \(kind.rawValue) 1", checksum: Self.checksum)
     }
 
-    private static func parseOverride(_ line: ArraySlice<UInt8>, _ kind: BackendOverride.Kind) -> BackendOverride? {
-        let fields = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
-            .map { String(decoding: $0, as: UTF8.self) }
+    private static func parseOverride(_ fields: [String], _ kind: BackendOverride.Kind) -> BackendOverride? {
         guard fields.count == 7, let choice = kind.operationNamesByCode.firstIndex(of: fields[0]),
             let number = Self.parseOptionalNumber(fields[1], UInt32.self), let time = Self.parseTime(fields[2]),
             let expiry = Self.parseOptionalNumber(fields[3], UInt64.self),

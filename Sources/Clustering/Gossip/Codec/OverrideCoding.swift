@@ -4,6 +4,8 @@ extension BackendOverride.Kind {
 }
 
 extension PayloadWriter {
+    private static let maxTargetBytes: Int = 384
+
     /// Appends a backend override and returns whether it fit.
     ///
     /// If `wallMilliseconds`, the local wall clock, is given, the remaining TTL is sent along with the expiry time, because
@@ -23,7 +25,23 @@ extension PayloadWriter {
             writeVarint(expiry)
             if let wallMilliseconds { writeVarint(expiry > wallMilliseconds ? expiry - wallMilliseconds : 0) }
         }
+        // Without the TTL, a receiver would read the targets in its place.
+        if backendOverride.expiry == nil || wallMilliseconds != nil { writeTargets(backendOverride.targets) }
         return endMessage(startingAt: mark)
+    }
+
+    /// Appends an override's targets, unless they could make the message too long for a packet.
+    private mutating func writeTargets(_ targets: [BackendOverride.Target]) {
+        guard !targets.isEmpty else { return }
+        var writer: PayloadWriter = PayloadWriter(maxBytes: Self.maxTargetBytes)
+        let start: Int = writer.bytes.count
+        writer.writeVarint(UInt64(targets.count))
+        for target in targets {
+            for name in [target.pool, target.backend, target.address] { writer.writeString(name) }
+            writer.writeVarint(target.otherPools.map { UInt64($0.count) + 1 } ?? 0)
+            for key in target.otherPools ?? [] { writer.writeFixed64(key.rawValue) }
+        }
+        if writer.writableBytes >= 0 { writeBytes(writer.bytes[start...]) }
     }
 }
 
@@ -49,10 +67,10 @@ extension PayloadReader {
         if flags & 2 != 0 {
             guard let read = readVarint() else { return nil }
             expiry = read
-            if let wallMilliseconds, let rest = readVarint() { expiry = wallMilliseconds.saturatingAdd(rest) }
+            if let rest = readVarint(), let wallMilliseconds { expiry = wallMilliseconds.saturatingAdd(rest) }
         }
         let time = HybridTime(milliseconds: milliseconds, counter: counter)
-        return BackendOverride(
+        var backendOverride: BackendOverride? = BackendOverride(
             kind,
             code,
             pool: pool,
@@ -61,5 +79,25 @@ extension PayloadReader {
             originNodeName: origin,
             expiry: expiry
         )
+        if kind == .override, let targets = readTargets() { backendOverride?.targets = targets }
+        return backendOverride
+    }
+
+    /// Reads an override's targets, or returns nil if they are omitted or invalid.
+    private mutating func readTargets() -> [BackendOverride.Target]? {
+        guard let count = readEntryCount(minEntrySize: 4) else { return nil }
+        var targets: [BackendOverride.Target] = []
+        for _ in 0..<count {
+            guard let pool = readString(), let backend = readString(), let address = readString(),
+                let countPlusOne = readVarint(max: UInt64(BackendOverride.Target.maxOtherPools) + 1)
+            else { return nil }
+            var otherPools: [PoolKey]? = countPlusOne == 0 ? nil : []
+            for _ in (0..<countPlusOne).dropFirst() {
+                guard let key = readFixed64() else { return nil }
+                otherPools?.append(PoolKey(rawValue: key))
+            }
+            targets.append(.init(pool: pool, backend: backend, address: address, otherPools: otherPools))
+        }
+        return targets
     }
 }

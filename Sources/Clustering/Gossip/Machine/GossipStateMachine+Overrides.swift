@@ -5,19 +5,34 @@ extension GossipStateMachine {
     static let maxOverridesGossipedPerTransfer = 32
 
     /// Applies an override that an operator set on this node.
-    mutating func setBackendOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64?) {
+    mutating func setBackendOverride(
+        _ subject: BackendOverride.Subject,
+        value: UInt32?,
+        expiry: UInt64?,
+        targets: [BackendOverride.Target]
+    ) {
         guard lifecycle != .left else { return }
         guard hasValidNames(subject) else { return log(.limitReached(.nameLength)) }
         let time = overrideClock.nextTimestamp(wallMilliseconds: wallMilliseconds, after: overrides[subject]?.time)
-        let backendOverride = BackendOverride(
+        var backendOverride = BackendOverride(
             subject: subject,
             value: value,
             time: time,
             originNodeName: localIdentity.name,
             expiry: expiry
         )
+        backendOverride.targets = targets
         guard storeAndGossip(backendOverride, isRestoredFromDisk: false) else { return }
         broadcast(encoded(backendOverride))
+    }
+
+    /// Stores the targets that this node has found, and gossips an override's first ones.
+    mutating func setOverrideTargets(from retargeted: [BackendOverride]) {
+        guard lifecycle != .left else { return }
+        for backendOverride in retargeted {
+            let isFirst: Bool = overrides[backendOverride.subject]?.targets.isEmpty == true
+            if overrides.setTargets(from: backendOverride), isFirst { enqueueUpdate(backendOverride) }
+        }
     }
 
     /// Restores and gossips the overrides saved before a restart.

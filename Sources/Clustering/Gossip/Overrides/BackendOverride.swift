@@ -58,6 +58,8 @@ package struct BackendOverride: Sendable, Hashable {
     package var originNodeName: String
     /// The expiry time in milliseconds since 1970, or nil for none.
     package var expiry: UInt64?
+    /// Empty until a node has found the backend, and for pools from Docker or Kubernetes.
+    package var targets: [Target] = []
 
     package init(subject: Subject, value: UInt32?, time: HybridTime, originNodeName: String, expiry: UInt64? = nil) {
         self.subject = subject

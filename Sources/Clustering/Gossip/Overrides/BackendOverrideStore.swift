@@ -57,7 +57,10 @@ struct BackendOverrideStore: Sendable {
         expire(at: wallMilliseconds)
         let index = index(of: backendOverride.subject)
         if index < all.count, all[index].subject == backendOverride.subject {
-            guard backendOverride.supersedes(all[index]) else { return .duplicateOrStale }
+            guard backendOverride.supersedes(all[index]) else {
+                // The first copy may have come through a member that drops the targets.
+                return all[index].targets.isEmpty && setTargets(from: backendOverride) ? .stored : .duplicateOrStale
+            }
             didRemove(all[index])
             all[index] = backendOverride
         } else {
@@ -71,6 +74,17 @@ struct BackendOverrideStore: Sendable {
         needsPublish = true
         if !isRestored { hasUnsavedChanges = true }
         return .stored
+    }
+
+    /// Copies an override's targets to the stored one unless that is another version, and returns whether they changed.
+    mutating func setTargets(from backendOverride: BackendOverride) -> Bool {
+        guard let stored = self[backendOverride.subject], stored.targets != backendOverride.targets,
+            stored.time == backendOverride.time, stored.originNodeName == backendOverride.originNodeName
+        else { return false }
+        all[index(of: stored.subject)].targets = backendOverride.targets
+        needsPublish = true
+        hasUnsavedChanges = true
+        return true
     }
 
     /// Purges inactive overrides whose retention period has passed.

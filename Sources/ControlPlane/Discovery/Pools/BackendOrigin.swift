@@ -10,6 +10,8 @@ extension Discovery {
         state.withLock { $0.backendsMissingFromDiscovery(backends, ofPool: pool) }
     }
 
+    package func hasPool(_ name: String) -> Bool { state.withLock { $0.configuredPool(name) != nil } }
+
     /// Whether a backend, identified by name or address, is statically configured or comes from service discovery.
     package func origin(ofBackend backend: String, inPool pool: String) -> BackendOrigin {
         state.withLock { $0.origin(of: backend, inPool: pool) }

@@ -1,9 +1,11 @@
+import Backends
 import Base
 import Cluster
 import Control
 import Discovery
 import Gossip
 import Logging
+import NIOCore
 import Proxy
 import Statistics
 
@@ -20,10 +22,13 @@ struct BackendOverrideAdmin: Sendable {
         // An override of a configured backend that resolves to several addresses applies to all of them.
         let backends = await self.proxy.report(ofBackend: command.backend, inPool: command.pool)
         // A backend's other names serve only to clear the overrides that were set under them.
-        var isKnown: Bool = backends?.contains { $0.isNamed(command.backend) } == true
+        let exists: Bool = backends?.contains { $0.isNamed(command.backend) } == true
+        var isKnown: Bool = exists
         // An override can be cleared even if its backend no longer exists.
         if !isKnown, value == nil {
-            isKnown = await self.cluster.overrides().contains { $0.subject == subject }
+            isKnown = await self.cluster.overrides().contains {
+                $0.subject == subject || $0.currentSubjects.contains(subject)
+            }
         }
         guard isKnown else {
             return .notFound(
@@ -35,24 +40,35 @@ struct BackendOverrideAdmin: Sendable {
         let origin = self.discovery.origin(ofBackend: command.backend, inPool: command.pool)
         let expiry = command.overrideExpiry(now: WallClock.unixMilliseconds, origin: origin)
         if value != nil { await self.makeRoom() }
-        guard await self.cluster.setOverride(subject, value: value, expiry: expiry) else {
+
+        var renamed: RenamedOverrides = await RenamedOverrides(changing: subject, in: self.cluster)
+        if exists { await renamed.vacateSubject() }
+        let targets: [BackendOverride.Target] = value == nil ? [] : await self.targets(of: subject)
+        guard await self.cluster.setOverride(subject, value: value, expiry: expiry, targets: targets) else {
             return .unavailable("the node is starting or shutting down, or has too many overrides")
         }
+
+        // A repeated drain leaves the first one, which members that still have the old names may depend on.
+        if command.change != .drain(true) || command.expiresAfter != nil { await renamed.clearFormerNames() }
         if value == nil || subject.property == .weight, let backend = backends?.first {
             await self.clearAddressOverrides(of: backend, replacedBy: subject)
         }
         return await self.cluster.waitUntilOverridesSaved(.override).map { .notPersisted($0) } ?? .done
     }
 
+    private func targets(of subject: BackendOverride.Subject) async -> [BackendOverride.Target] {
+        (try? await self.proxy.controlLoop.submit { self.proxy.clusterBridge.targets(of: subject) }.get()) ?? []
+    }
+
     /// Clears what was set for the sole address of a hostname, which would outrank a command for that hostname.
     private func clearAddressOverrides(of backend: BackendReport, replacedBy subject: BackendOverride.Subject) async {
         guard backend.name == subject.backend else { return }
         let addresses: [String] = backend.configuredEntryName == nil ? backend.otherAddresses ?? [] : [backend.address]
-        for other in await self.cluster.overrides().map(\.subject)
-        where other != subject && other.pool == subject.pool && other.property == subject.property
-            && addresses.contains(other.backend)
-        {
-            _ = await self.cluster.setOverride(other, value: nil)
+        let replaced: [BackendOverride.Subject] = addresses.filter { $0 != subject.backend }.map {
+            BackendOverride.Subject(pool: subject.pool, backend: $0, property: subject.property)
+        }
+        for other in await self.cluster.overrides() where other.currentSubjects.contains(where: replaced.contains) {
+            _ = await self.cluster.setOverride(other.subject, value: nil)
         }
     }
 
@@ -66,13 +82,15 @@ struct BackendOverrideAdmin: Sendable {
         let present: Set<[String]> = Set(
             await self.proxy.report().pools.flatMap { pool in pool.backends.map { [pool.name, $0.name] } }
         )
-        let candidates: [BackendOverride] = active.filter { !present.contains([$0.subject.pool, $0.subject.backend]) }
+        let candidates: [BackendOverride] = active
+            .filter { !$0.currentSubjects.contains { present.contains([$0.pool, $0.backend]) } }
             .sorted { $0.isPermanent == $1.isPermanent ? $0.time < $1.time : $1.isPermanent }
         var cleared: Int = 0
-        for subject in candidates.map(\.subject) where cleared < batchSize {
+        for candidate in candidates where cleared < batchSize {
+            let subject: BackendOverride.Subject = candidate.currentSubjects[0]
             // An override may also name a backend by its address, or by a host name with several addresses.
             guard await self.proxy.report(ofBackend: subject.backend, inPool: subject.pool)?.isEmpty != false,
-                await self.cluster.setOverride(subject, value: nil)
+                await self.cluster.setOverride(candidate.subject, value: nil)
             else { continue }
             cleared += 1
             self.logger.notice(
@@ -84,7 +102,7 @@ struct BackendOverrideAdmin: Sendable {
 
     func report(where isIncluded: (BackendOverride.Subject) -> Bool = { _ in true }) async -> [BackendOverrideReport] {
         let now = WallClock.unixMilliseconds
-        return await self.cluster.overrides().filter { isIncluded($0.subject) }.map { backendOverride in
+        return await self.cluster.overrides().underCurrentNames.filter { isIncluded($0.subject) }.map { backendOverride in
             let subject = backendOverride.subject
             let isListed = self.discovery.origin(ofBackend: subject.backend, inPool: subject.pool) == .list
             let isAddition =
@@ -99,7 +117,11 @@ struct BackendOverrideAdmin: Sendable {
 
     /// Removes all overrides of a backend.
     func removeOverrides(pool: String, backend: String) async -> AdminCommandOutcome {
-        let subjects = await self.cluster.overrides().map(\.subject).filter { $0.pool == pool && $0.backend == backend }
+        func isSelected(_ subject: BackendOverride.Subject) -> Bool { subject.pool == pool && subject.backend == backend }
+        let active: [BackendOverride] = await self.cluster.overrides()
+        let current: [BackendOverride] = active.filter { $0.currentSubjects.contains(where: isSelected) }
+        let subjects: [BackendOverride.Subject] =
+            current.isEmpty ? active.map(\.subject).filter(isSelected) : current.map(\.subject)
         guard !subjects.isEmpty else {
             return .notFound("\(pool)/\(backend) has no overrides; see apus overrides")
         }
@@ -112,6 +134,20 @@ struct BackendOverrideAdmin: Sendable {
             if let reason = await self.cluster.waitUntilOverridesSaved(kind) { return .notPersisted(reason) }
         }
         return .done
+    }
+}
+
+extension [BackendOverride] {
+    /// The newest override of each backend and property, sorted by the names that the backends have now.
+    fileprivate var underCurrentNames: [BackendOverride] {
+        var newest: [BackendOverride.Subject: BackendOverride] = [:]
+        for var backendOverride in self {
+            for subject in backendOverride.currentSubjects where newest[subject]?.supersedes(backendOverride) != true {
+                backendOverride.subject = subject
+                newest[subject] = backendOverride
+            }
+        }
+        return newest.values.sorted { $0.subject < $1.subject }
     }
 }
 
