@@ -168,8 +168,15 @@ extension BackendReport {
     /// Whether the backend is down for another reason than its role.
     package var isUnexpectedlyDown: Bool { state == .down && !isStandby }
 
-    /// Whether a command that names a backend or a configured entry applies to this backend.
-    package func isNamed(_ name: String) -> Bool { self.name == name || configuredEntryName == name }
+    /// The addresses to which the backend's hostname resolves on the local node.
+    package var resolvedAddresses: [String] {
+        otherAddresses.map { configuredEntryName == nil ? $0 : [address] } ?? []
+    }
+
+    /// Whether a command that names a backend, a configured entry or a resolved address applies to this backend.
+    package func isNamed(_ name: String) -> Bool {
+        self.name == name || configuredEntryName == name || resolvedAddresses.contains(name)
+    }
 
     /// Whether the backend drains itself and no operator drains it.
     package var isDrainedOnlyByItself: Bool { drainReason != nil && activeDrainOverride == nil }

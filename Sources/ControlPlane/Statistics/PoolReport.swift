@@ -175,7 +175,9 @@ extension [BackendReport] {
     package func named(_ name: String) -> BackendReport? {
         if let backend = self.first(where: { $0.name == name }) { return backend }
         let parts = self.filter { $0.configuredEntryName == name }
-        guard var whole = parts.first(where: { $0.state != .draining }) ?? parts.first else { return nil }
+        guard var whole = parts.first(where: { $0.state != .draining }) ?? parts.first else {
+            return self.first { $0.isNamed(name) }
+        }
         whole.name = name
         whole.configuredEntryName = nil
         whole.address = parts.map(\.address).joined(separator: ", ")

@@ -43,12 +43,14 @@ extension AdminAddressOption {
                     )
             }
             if let minUp = command.minUp { try Self.requireUp(minUp, without: targets, in: pools) }
-            var changed: [BackendArgument] = []
+            var (sent, changed): ([BackendArgument], [BackendArgument]) = ([], [])
             do {
-                for target in targets {
-                    var single: BackendOverrideCommand = command
-                    (single.pool, single.backend) = (target.pool, target.backend)
-                    report(target, try client.send(single))
+                for named in targets {
+                    let address: BackendArgument? =
+                        command.change.isReset ? nil : argument.resolvedAddress(of: named, in: pools)
+                    let (target, response) = try client.send(command, for: address ?? named, orElse: named)
+                    report(target, response)
+                    sent.append(target)
                     if !overrides.contains(where: { $0.pool == target.pool && $0.backend == target.backend }) {
                         changed.append(target)
                     }
@@ -62,7 +64,7 @@ extension AdminAddressOption {
                 }
                 throw error
             }
-            return targets
+            return sent
         }
     }
 
@@ -75,6 +77,26 @@ extension AdminAddressOption {
             throw ExitStatus.failure(
                 "nothing was drained: it would leave \(count) up in \(pool.name), and the minimum is \(minUp)"
             )
+        }
+    }
+}
+
+extension AdminClient {
+    /// Sends a command for a target or, if the node does not know it, for `fallback`, and returns the one that it used.
+    ///
+    /// An address does not name a backend that fails over among several.
+    fileprivate func send(
+        _ command: BackendOverrideCommand,
+        for target: BackendArgument,
+        orElse fallback: BackendArgument
+    ) throws -> (BackendArgument, BackendOverrideResponse) {
+        var single: BackendOverrideCommand = command
+        (single.pool, single.backend) = (target.pool, target.backend)
+        do {
+            return (target, try send(single))
+        } catch {
+            guard case .rejected(404, _) = error, target != fallback else { throw error }
+            return try send(command, for: fallback, orElse: fallback)
         }
     }
 }

@@ -47,6 +47,14 @@ struct BackendArgument: ExpressibleByArgument, Hashable, CustomStringConvertible
         return (others + found).filter { seen.insert($0).inserted }
     }
 
+    /// Returns a selected backend by its resolved address, if that is what the argument names.
+    ///
+    /// An override of that address does not pass to the server that replaces it in DNS.
+    func resolvedAddress(of target: BackendArgument, in pools: [PoolReport]) -> BackendArgument? {
+        let report: BackendReport? = pools.first { $0.name == target.pool }?.backends.first { $0.name == target.backend }
+        return report?.resolvedAddresses.first(where: matches).map { BackendArgument(pool: target.pool, backend: $0) }
+    }
+
     /// Whether the argument equals a name or address, or the host of that address.
     private func matches(_ text: String) -> Bool {
         guard text != backend else { return true }

@@ -21,9 +21,10 @@ struct BackendOverrideAdmin: Sendable {
         let (subject, value) = (command.overrideSubject, command.weightOrDrainFlag)
         // An override of a configured backend that resolves to several addresses applies to all of them.
         let backends = await self.proxy.report(ofBackend: command.backend, inPool: command.pool)
-        // A backend's other names serve only to clear the overrides that were set under them.
         let exists: Bool = backends?.contains { $0.isNamed(command.backend) } == true
-        var isKnown: Bool = exists
+        // A reset by address clears only an override of that address; the caller can then try the backend's name.
+        let isOwnName: Bool = backends?.contains { [$0.name, $0.configuredEntryName].contains(command.backend) } == true
+        var isKnown: Bool = value == nil ? isOwnName : exists
         // An override can be cleared even if its backend no longer exists.
         if !isKnown, value == nil {
             isKnown = await self.cluster.overrides().contains {
@@ -63,8 +64,7 @@ struct BackendOverrideAdmin: Sendable {
     /// Clears what was set for the sole address of a hostname, which would outrank a command for that hostname.
     private func clearAddressOverrides(of backend: BackendReport, replacedBy subject: BackendOverride.Subject) async {
         guard backend.name == subject.backend else { return }
-        let addresses: [String] = backend.configuredEntryName == nil ? backend.otherAddresses ?? [] : [backend.address]
-        let replaced: [BackendOverride.Subject] = addresses.filter { $0 != subject.backend }.map {
+        let replaced: [BackendOverride.Subject] = backend.resolvedAddresses.filter { $0 != subject.backend }.map {
             BackendOverride.Subject(pool: subject.pool, backend: $0, property: subject.property)
         }
         for other in await self.cluster.overrides() where other.currentSubjects.contains(where: replaced.contains) {

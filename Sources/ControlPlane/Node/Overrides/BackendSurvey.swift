@@ -39,6 +39,8 @@ final class BackendSurvey: Sendable {
         -> BackendStatus?
     {
         guard let local = await self.state(ofPool: pool) else { return nil }
+        // Members' reports have no resolved addresses.
+        let backend: String = local.backends.named(backend)?.name ?? backend
         var status: BackendStatus = BackendStatus(
             hasHealthCheck: local.hasHealthCheck,
             members: [BackendStatus.Member(name: node.name, backend: backend, in: local)]
