@@ -26,7 +26,8 @@ extension Sample {
         origin: String? = nil,
         zone: String? = nil,
         previous: PoolSupervisor? = nil,
-        publish: @escaping (PoolSnapshot) -> Void = { _ in }
+        publish: @escaping (PoolSnapshot) -> Void = { _ in },
+        closeGradually: @escaping (LongLivedKind, SharedBackendState, GradualClose) -> Task<Void, Never>? = { _, _, _ in nil }
     ) throws -> PoolSupervisor {
         let yaml = "{listeners: {web: {address: \"127.0.0.1:0\", pool: main}}, pools: {main: {\(keys)}}}"
         var pool = try Configuration.load(yaml: yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
@@ -43,7 +44,7 @@ extension Sample {
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,
             previous: previous,
-            loopCallbacks: .init(publishSnapshot: publish, wakeQueuedRequests: {})
+            loopCallbacks: .init(publishSnapshot: publish, wakeQueuedRequests: {}, closeGradually: closeGradually)
         )
     }
 }

@@ -16,8 +16,8 @@
 #     families, keep-alive suspension, QUIC's MTU fallback, and a single_active pool's pause, its stop, the expiry of its stored hosts,
 #     and its counting of removed servers and forgotten hosts.
 #   - Timers that run without a visible effect here: TLS ticket keys, QUIC address tokens, ban escalation, the watch of a rollout,
-#     the search for deleted admin token files, the grace period of an address that has left the host, and the expiry of the
-#     readiness probes that the default notice follows.
+#     the search for deleted admin token files, the grace periods of an address that has left the host and of a removed pool's
+#     overrides, the gradual close of a drained backend's connections, and the expiry of the probes that the default notice follows.
 #   - The hour for which a crash is listed, which checks/crashes covers.
 #   - Kubernetes, Docker and systemd; kernel timers and file times, which stay real.
 #   - Small leaks per tick, since a clock step runs each periodic job only once. Integration/soak.sh finds those.

@@ -1,3 +1,4 @@
+import Backends
 import Base
 import Logging
 import NIOPosix
@@ -104,6 +105,26 @@ import Testing
             try #require(await scene.server.inFlightCount() < 10)
             for session in sessions { #expect(try session.isReset()) }
             for socket in sockets { #expect(try socket.next().payload == [0x03, 0xE9]) }
+        }
+    }
+
+    @Test(arguments: ["lines", "web"]) func a_backend_loses_only_its_own_connections(pool: String) async throws {
+        try await self.run { scene in
+            let (session, socket) = (try scene.session(), try scene.client("web").webSocket())
+            let supervisors = scene.server.state.withLockedValue { $0.supervisors }
+            let drained = try #require(supervisors.first { $0.sharedPool.settings.name == pool })
+            for kind in LongLivedKind.allCases {
+                let backend = drained.sharedPool.backendList.backends[0]
+                await LongLivedConnectionCloser(workers: scene.server.workers, kind: kind, backend: backend)
+                    .close(over: GradualClose(deadline: .milliseconds(300), drainTime: .milliseconds(300)))
+            }
+            if pool == "web" {
+                #expect(try socket.next().payload == [0x03, 0xE9])
+                #expect(try session.exchangeLine("a") == "a")
+            } else {
+                #expect(try session.isReset())
+                #expect(try socket.exchange("a") == .text("a"))
+            }
         }
     }
 

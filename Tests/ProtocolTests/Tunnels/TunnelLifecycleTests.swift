@@ -74,6 +74,19 @@ struct TunnelLifecycleTests {
         }
     }
 
+    @Test("drain_tunnels closes the tunnels that a backend had before it was renamed")
+    func renamedBackend() async throws {
+        let backend = try HealthCheckedBackend()
+        let yaml = yaml([backend]) + "\n    drain_deadline: 300ms\n    drain_tunnels: true"
+        try await serve(yaml: yaml, stopping: [backend.backend]) { node in
+            try await node.untilReady()
+            let socket = try node.client().webSocket("/ws")
+            try await node.reload(yaml.replacing("name: b0", with: "name: first"))
+            #expect(try await node.put("/v1/pools/main/backends/first", #"{"drain": true}"#).status == 200)
+            #expect(try socket.next().payload == [0x03, 0xE9])
+        }
+    }
+
     @Test("drain_tunnels sends Close 1001 to the backend too", arguments: [0, 125, 126, 65_536])
     func closeFrameForBackend(length: Int) async throws {
         let last = Monitor<[UInt8]?>(nil)

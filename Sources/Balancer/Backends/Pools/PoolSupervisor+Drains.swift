@@ -17,11 +17,15 @@ extension SupervisedBackend {
         guard let sticky = pool.stickySessions, isDrained || self.weight == 0 || self.awaitsFirstCheck
         else { return false }
         guard policy.keepsDrainingSessions else { return false }
+        return self.isUsableUnlessDrained
+            && self.drainEndUnixMilliseconds(timeout: sticky.drainDeadline).map { unixMilliseconds < $0 } ?? true
+    }
+
+    private var isUsableUnlessDrained: Bool {
         var condition = self.healthInputs
         condition.isDraining = false
         if self.awaitsFirstCheck { condition.healthCheckState = .up }
         return condition.isUsable
-            && self.drainEndUnixMilliseconds(timeout: sticky.drainDeadline).map { unixMilliseconds < $0 } ?? true
     }
 
     var awaitsFirstCheck: Bool { self.healthState?.state == .unchecked && self.healthState?.isRechecking == false }
@@ -35,23 +39,35 @@ extension SupervisedBackend {
         if self.isReplaced || self.isDown && pool.onBackendDown == .close { return true }
         // Clients with a remembered key would reconnect to the same backend.
         if self.keepsStickySessions, pool.stickySessions?.table != nil { return false }
-        return self.drainEndUnixMilliseconds(timeout: pool.drainDeadline).map { $0 <= unixMilliseconds } ?? false
+        return self.streamDeadline(of: pool).map { $0 <= unixMilliseconds } ?? false
     }
 
     /// The drain deadline, at which remaining sticky sessions and TCP streams are closed; nil if there is none.
     func sessionDrainDeadline(of pool: Pool) -> UInt64? {
-        self.drainEndUnixMilliseconds(
-            timeout: self.keepsStickySessions ? pool.stickySessions?.drainDeadline : pool.drainDeadline
-        )
+        self.keepsStickySessions
+            ? self.drainEndUnixMilliseconds(timeout: pool.stickySessions?.drainDeadline) : self.streamDeadline(of: pool)
     }
 
-    /// The time at which the drain closes tunnels, or nil if it does not.
-    ///
-    /// Sticky sessions end first, since their clients would reconnect to the same backend.
+    /// The time by which the drain closes TCP streams, or nil if it does not.
+    func streamDeadline(of pool: Pool) -> UInt64? {
+        self.closeDeadline(of: pool, after: pool.stickySessions?.table == nil ? nil : pool.stickySessions?.drainDeadline)
+    }
+
+    /// The time by which the drain closes tunnels, or nil if it does not.
     package func tunnelDeadline(of pool: Pool) -> UInt64? {
-        guard pool.drainsTunnels, let deadline = pool.drainDeadline else { return nil }
-        let sticky: Duration? = self.keepsStickySessions ? pool.stickySessions?.drainDeadline : nil
-        return self.drainEndUnixMilliseconds(timeout: max(deadline, sticky ?? .zero))
+        pool.drainsTunnels ? self.closeDeadline(of: pool, after: pool.stickySessions?.drainDeadline) : nil
+    }
+
+    /// Returns the drain deadline, postponed until the gradual close can begin after the sticky sessions' deadline.
+    ///
+    /// Their clients would otherwise reconnect to the same backend.
+    private func closeDeadline(of pool: Pool, after stickyTime: Duration?) -> UInt64? {
+        guard let drainTime = pool.drainDeadline else { return nil }
+        guard let stickyTime, pool.singleActive == nil, self.isUsableUnlessDrained else {
+            return self.drainEndUnixMilliseconds(timeout: drainTime)
+        }
+        let period: GradualClose = GradualClose(deadline: drainTime, drainTime: drainTime)
+        return self.drainEndUnixMilliseconds(timeout: max(period.start, stickyTime) + period.length)
     }
 
     /// Returns the start of the operator's or the backend's own drain, whichever is earlier, plus `deadline`.
@@ -83,13 +99,14 @@ extension PoolSupervisor {
 
     /// Returns the monotonic time of the next backend drain deadline, or nil if there is none.
     func nextDrainDeadline(now: Duration) -> Duration? {
-        let deadlines = [
-            self.sharedPool.configuration.stickySessions?.drainDeadline, self.sharedPool.configuration.drainDeadline,
-        ].compactMap { $0 }
-        guard !deadlines.isEmpty else { return nil }
+        let pool: Pool = self.sharedPool.configuration
+        guard pool.stickySessions != nil || pool.drainDeadline != nil else { return nil }
         let wall = WallClock.unixMilliseconds
-        let ends = deadlines.flatMap { deadline in
-            self.backends.compactMap { $0.drainEndUnixMilliseconds(timeout: deadline) }
+        var ends: [UInt64] = []
+        for index in self.backends.indices where self.backends[index].drainEndUnixMilliseconds(timeout: .zero) != nil {
+            let backend: SupervisedBackend = self.backends[index]
+            let sticky: UInt64? = backend.drainEndUnixMilliseconds(timeout: pool.stickySessions?.drainDeadline)
+            ends += [sticky, backend.streamDeadline(of: pool), backend.tunnelDeadline(of: pool)].compactMap(\.self)
         }
         return ends.filter { $0 > wall }.min().map { now + .milliseconds(Int64(clamping: $0 - wall)) }
     }

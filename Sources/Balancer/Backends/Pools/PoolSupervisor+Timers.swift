@@ -12,6 +12,7 @@ extension PoolSupervisor {
         guard self.isRunning else { return }
         guard !self.hasSlowStartChanged else { return self.publishSnapshot() }
         let (now, slowStart) = (self.now(), self.slowStart)
+        self.updateClosers(now: now)
         var next: Duration? = .earlier(self.nextDrainDeadline(now: now), self.nextRemovalDeadline)
         next = .earlier(next, self.queueOverload.endsAt)
         if !self.backendsPastTunnelDeadline.isEmpty { next = .earlier(next, now + Self.tunnelSweepInterval) }

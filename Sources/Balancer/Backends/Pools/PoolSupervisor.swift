@@ -50,6 +50,9 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// The generation of the latest backend list that had sessions only on the active backend.
     package var sweptGeneration: Int?
 
+    /// The tasks that close the connections to drained and removed backends gradually.
+    var closers: [CloserKey: Task<Void, Never>] = [:]
+
     // MARK: Removed backends
 
     /// Removed backends that may still have requests in flight.
@@ -260,6 +263,8 @@ package final class PoolSupervisor: @unchecked Sendable {
             self.backends[index].checker?.stop()
             self.backends[index].checker = nil
         }
+        for closer in self.closers.values { closer.cancel() }
+        self.closers = [:]
         self.timer?.cancel()
         self.timer = nil
         self.timerDeadline = nil

@@ -52,6 +52,8 @@ extension PoolSupervisor {
         package var closeTCPStreams: (SharedBackendState) -> Void
         /// Closes the tunnels of a backend that is past its drain deadline.
         package var closeTunnels: (SharedBackendState) -> Void
+        /// Starts to close a backend's long-lived connections over a period that is relative to the present.
+        package var closeGradually: (LongLivedKind, SharedBackendState, GradualClose) -> Task<Void, Never>?
         /// Retires connections to addresses that a backend no longer has.
         package var onAddressesChanged: (SharedBackendState) -> Void
         /// Closes a backend's idle connections and reports on the control loop whether there were any.
@@ -62,6 +64,7 @@ extension PoolSupervisor {
             wakeQueuedRequests: @escaping () -> Void,
             closeTCPStreams: @escaping (SharedBackendState) -> Void = { _ in },
             closeTunnels: @escaping (SharedBackendState) -> Void = { _ in },
+            closeGradually: @escaping (LongLivedKind, SharedBackendState, GradualClose) -> Task<Void, Never>? = { _, _, _ in nil },
             onAddressesChanged: @escaping (SharedBackendState) -> Void = { _ in },
             closeIdleConnections: @escaping (SharedBackendState, @escaping @Sendable (Bool) -> Void) -> Void = {
                 $1(false)
@@ -71,6 +74,7 @@ extension PoolSupervisor {
             self.wakeQueuedRequests = wakeQueuedRequests
             self.closeTCPStreams = closeTCPStreams
             self.closeTunnels = closeTunnels
+            self.closeGradually = closeGradually
             self.onAddressesChanged = onAddressesChanged
             self.closeIdleConnections = closeIdleConnections
         }

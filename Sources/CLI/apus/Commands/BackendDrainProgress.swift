@@ -40,7 +40,7 @@ struct BackendDrainProgress: Equatable {
         guard self.servesStickySessions else {
             let what =
                 "waiting for \(self.inFlight) \(self.inFlight == 1 ? "request or session" : "requests and sessions")"
-            let tunnels: String? = announce(self.tunnelDeadlineUnixSeconds) { "closing any tunnels at \($0)" }
+            let tunnels: String? = announce(self.tunnelDeadlineUnixSeconds) { "closing any tunnels by \($0)" }
             return [what, until ?? tunnels].compactMap { $0 }.joined(separator: ", ")
         }
         let lately = self.stickySessionCount.map { number in

@@ -53,6 +53,10 @@ struct PoolSupervisorFactory: Sendable {
                 closeTunnels: { backend in
                     for worker in workers { worker.eventLoop.execute { Tunnel.closeAll(to: backend, on: worker) } }
                 },
+                closeGradually: { kind, backend, period in
+                    let closer = LongLivedConnectionCloser(workers: workers, kind: kind, backend: backend)
+                    return Task { await closer.close(over: period) }
+                },
                 onAddressesChanged: { backend in
                     for worker in workers {
                         worker.eventLoop.execute { worker.backendAddressesChanged(backend, of: shared) }

@@ -85,7 +85,9 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     var unsentBytesAtLastCheck = 0
     /// Whether the client sent the last bytes that were forwarded.
     private(set) var awaitsReply: Bool = false
-    /// When the stream last had traffic during a shutdown, in monotonic nanoseconds; 0 if it has had none.
+    /// Whether the stream's backend has been drained with a deadline.
+    var isBackendDraining: Bool = false
+    /// When the stream last had traffic during a drain, in monotonic nanoseconds; 0 if it has had none.
     var lastTrafficInDrain: UInt64 = 0
 
     // Intrusive list links for the worker's stream list and the pool's wait queue.
@@ -110,7 +112,7 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
         self.consecutiveIdleChecks = 0
         self.stateMachine.bytesForwarded()
         self.awaitsReply = side == .client
-        if self.worker.isDraining { self.lastTrafficInDrain = self.worker.now }
+        if self.worker.isDraining || self.isBackendDraining { self.lastTrafficInDrain = self.worker.now }
         switch side {
         case .client:
             self.stats.countBytesIn(count)

@@ -80,7 +80,7 @@ extension TCPProxyStream {
     }
 
     /// Whether this TCP stream is forwarding data to the given backend.
-    fileprivate func isServed(by backend: SharedBackendState) -> Bool {
+    func isServed(by backend: SharedBackendState) -> Bool {
         self.lease != nil && self.stateMachine.phase == .open && self.backend?.shared === backend
     }
 

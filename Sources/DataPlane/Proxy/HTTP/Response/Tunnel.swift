@@ -104,10 +104,15 @@ enum Tunnel {
         return isFinished ? .resetAfterClose : .connectionTerminated
     }
 
+    /// Whether an exchange is a tunnel to a backend's server, whose load stays the same when the backend is renamed.
+    static func isOpen(_ exchange: Exchange, to backend: SharedBackendState) -> Bool {
+        exchange.stateMachine.isTunnel && exchange.attempt != nil && exchange.backend?.shared.load === backend.load
+    }
+
     /// Ends an event loop's tunnels to a backend that is past its drain deadline.
     static func closeAll(to backend: SharedBackendState, on worker: Worker) {
         func isAffected(_ connection: ClientConnection) -> Bool {
-            connection.exchange.map { $0.stateMachine.isTunnel && $0.isInFlight(at: backend) } ?? false
+            connection.exchange.map { self.isOpen($0, to: backend) } ?? false
         }
         for connection in worker.clients.connections(where: isAffected) where isAffected(connection) {
             self.close(on: connection, reason: .backendWithdrawn)
