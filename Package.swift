@@ -409,7 +409,7 @@ let package = Package(
             name: "NodeTests",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Auth", "Base", "Certificates", "ClientLimits", "Cluster",
+                    "ApusConfiguration", "Auth", "Backends", "Base", "Certificates", "ClientLimits", "Cluster",
                     "ConfigurationReader", "Control", "Cryptography", "EventLoops", "Gossip", "Harness", "Node",
                     "Proxy", "Rollouts", "Routing", "SharedTables", "Statistics", "Systemd", "TestGenerators",
                     "TestSupport", "TestTraits",

@@ -27,7 +27,9 @@ extension Sample {
         zone: String? = nil,
         previous: PoolSupervisor? = nil,
         publish: @escaping (PoolSnapshot) -> Void = { _ in },
-        closeGradually: @escaping (LongLivedKind, SharedBackendState, GradualClose) -> Task<Void, Never>? = { _, _, _ in nil }
+        closeGradually: @escaping (LongLivedKind, SharedBackendState, GradualClose) -> Task<Void, Never>? = { _, _, _ in
+            nil
+        }
     ) throws -> PoolSupervisor {
         let yaml = "{listeners: {web: {address: \"127.0.0.1:0\", pool: main}}, pools: {main: {\(keys)}}}"
         var pool = try Configuration.load(yaml: yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]

@@ -44,6 +44,16 @@ struct BackendArgumentTests {
         #expect(found.map(\.backend) == ["10.0.0.1:81", "x"])
     }
 
+    @Test(arguments: [("*/10.0.0.1", "10.0.0.1:81"), ("*/app1", "x"), ("*/x", "x")])
+    func only_an_address_selects_the_resolved_address(argument: String, expected: String) throws {
+        let (argument, pools) = (
+            try #require(BackendArgument(argument: argument)), [pool("api", [("x", "app1:81", nil)])]
+        )
+        let target = try #require(argument.matches(in: pools).first)
+        #expect((argument.resolvedAddress(of: target, in: pools) ?? target).backend == expected)
+        #expect(pools[0].backends.named(expected)?.name == "x")
+    }
+
     @Test("a host name is up once all its addresses are, on every member that must have it")
     func members() {
         var pool = pool("web", [("a", "10.0.0.1:80", "app"), ("b", "10.0.0.2:80", "app")])

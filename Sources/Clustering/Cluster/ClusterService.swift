@@ -157,7 +157,12 @@ package final class ClusterService: Service {
     ///   - targets: The server that the subject names.
     /// - Returns: False if there are too many overrides or the service is not running.
     @discardableResult
-    package func setOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64? = nil, targets: [BackendOverride.Target] = []) async -> Bool {
+    package func setOverride(
+        _ subject: BackendOverride.Subject,
+        value: UInt32?,
+        expiry: UInt64? = nil,
+        targets: [BackendOverride.Target] = []
+    ) async -> Bool {
         let runner = self.gossipDriver
         let isApplied = try? await self.eventLoop.submit {
             guard runner.lifecycle == .running else { return false }

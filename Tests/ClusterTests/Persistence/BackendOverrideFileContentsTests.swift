@@ -80,6 +80,27 @@ struct BackendOverrideFileContentsTests {
         #expect(lines[2].hasPrefix("end 1 "))
     }
 
+    @Test("targets round-trip on lines of their own, and end with their override")
+    func targets() throws {
+        var drain = BackendOverride(
+            subject: BackendOverride.Subject(pool: "api", backend: "a b", property: .drain),
+            value: 1,
+            time: HybridTime(milliseconds: 5),
+            originNodeName: "lb-1"
+        )
+        drain.targets = [nil, [], [PoolKey(rawValue: .max), PoolKey(rawValue: 1)]].map {
+            BackendOverride.Target(pool: "shop", backend: "c d", address: "[::1]:80", otherPools: $0)
+        }
+        let bytes = BackendOverrideFileContents([drain]).serialized(as: .override)
+        #expect(try BackendOverrideFileContents(bytes, .override) == BackendOverrideFileContents([drain]))
+
+        let lines = bytes.split(separator: 10).map { Array($0) }
+        #expect(lines[1] == Array("drain 1 5.0 - lb-1 api a%20b".utf8))
+        (drain.time.milliseconds, drain.targets) = (6, [])
+        let replaced = BackendOverrideFileContents([drain], unknownLines: Array(lines[2...4])).serialized(as: .override)
+        #expect(try BackendOverrideFileContents(replaced, .override) == BackendOverrideFileContents([drain]))
+    }
+
     @Test("any truncation or modification is detected")
     func damage() throws {
         var generator = FuzzInputGenerator(seed: 4)

@@ -63,7 +63,7 @@ import Testing
         case .nack(let sequence): writer.writeProbeResponse(.nack, sequence: sequence)
         case .pingRequest(let request): writer.writePingRequest(request)
         case .member(let record): writer.writeMember(record)
-        case .override(let backendOverride): writer.override(backendOverride)
+        case .override(let backendOverride): writer.override(backendOverride, wall: 0)
         case .load(let part): writer.writeLoadReport(part)
         case .digest(let digest, let isResponse): writer.writeDigest(digest, isResponse: isResponse)
         case .streamPing(let target): writer.writeTCPPing(target)

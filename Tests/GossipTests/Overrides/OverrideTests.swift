@@ -41,6 +41,35 @@ import Testing
         #expect(next.messages.compactMap(\.backendOverride).isEmpty)
     }
 
+    private func target(_ backend: String) -> BackendOverride.Target {
+        BackendOverride.Target(pool: "p", backend: backend, address: "10.0.0.1:80", otherPools: [PoolKey(rawValue: 7)])
+    }
+
+    @Test(arguments: [false, true]) func a_member_only_supplies_missing_targets(expires: Bool) {
+        var harness = GossipHarness.running(1)
+        var copy = backendOverride(1, at: -10, expiry: expires ? GossipHarness.wallStart + hour : nil)
+        harness.deliver(1) { $0.override(copy, wall: GossipHarness.wallStart) }
+        copy.targets = [target("b")]
+        let effects = harness.deliver(1) { $0.override(copy, wall: GossipHarness.wallStart) }
+        #expect(effects.views.last?.overrides.map(\.targets) == [[target("b")]])
+        for targets in [[], [target("c")]] {
+            copy.targets = targets
+            #expect(harness.deliver(1) { $0.override(copy, wall: GossipHarness.wallStart) } == [])
+        }
+    }
+
+    @Test func local_targets_are_saved_unless_the_override_was_replaced() throws {
+        var harness = GossipHarness.running(1)
+        let effects = harness.step(.setOverride(subject, value: 5, expiry: nil, targets: [target("b")]))
+        var created = try #require(effects.views.last?.overrides.first)
+        #expect(created.targets == [target("b")])
+        #expect(effects.sent(to: 1) == [.override(created)])
+        created.targets = [target("c")]
+        #expect(harness.step(.setOverrideTargets([created])).kept == [[created]])
+        _ = harness.step(.setOverride(subject, value: 6, expiry: nil))
+        #expect(harness.step(.setOverrideTargets([created])).kept == [])
+    }
+
     @Test func the_last_writer_wins_by_time_then_name() {
         var harness = GossipHarness.running(1)
         harness.deliver(1) { $0.override(backendOverride(1, at: -10)) }

@@ -179,7 +179,10 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
             .flatMap {
                 self.supervisors[$0] === supervisor ? $0 : nil
             }
-        let entry: OverrideTable.PoolEntry = OverrideTable.PoolEntry(supervisor.sharedPool.configuration, backends: backends)
+        let entry: OverrideTable.PoolEntry = OverrideTable.PoolEntry(
+            supervisor.sharedPool.configuration,
+            backends: backends
+        )
         supervisor.replaceBackends(with: backends) { backendList in
             if pool != nil { self.connectionLimitEnforcer.register(supervisor, backendList: backendList) }
             return backendList.overridesByBackend(self.overrideTable.overrides(in: entry))
@@ -287,7 +290,9 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         // Members remove an override once no load report lists its backend.
         for override in self.overrideTable.all {
             let key: BackendKey = GossipKeyHasher.backendKey(override.subject.backend, inPool: override.subject.pool)
-            guard let (pool, backend) = self.indices(of: override.subject) ?? self.indices(of: override.currentSubjects[0])
+            guard
+                let (pool, backend) = self.indices(of: override.subject)
+                    ?? self.indices(of: override.currentSubjects[0])
             else { continue }
             load.essentialCounts.append(
                 .init(

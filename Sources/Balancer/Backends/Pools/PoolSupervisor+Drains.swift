@@ -50,7 +50,10 @@ extension SupervisedBackend {
 
     /// The time by which the drain closes TCP streams, or nil if it does not.
     func streamDeadline(of pool: Pool) -> UInt64? {
-        self.closeDeadline(of: pool, after: pool.stickySessions?.table == nil ? nil : pool.stickySessions?.drainDeadline)
+        self.closeDeadline(
+            of: pool,
+            after: pool.stickySessions?.table == nil ? nil : pool.stickySessions?.drainDeadline
+        )
     }
 
     /// The time by which the drain closes tunnels, or nil if it does not.

@@ -40,7 +40,9 @@ extension PoolSupervisor {
         for removed in self.removedBackends {
             guard let deadline = removed.drainDeadline else { continue }
             run(.tcpStream, of: removed.sharedState, until: deadline, now: now)
-            if pool.drainsTunnels, !removed.isRenamed { run(.webSocket, of: removed.sharedState, until: deadline, now: now) }
+            if pool.drainsTunnels, !removed.isRenamed {
+                run(.webSocket, of: removed.sharedState, until: deadline, now: now)
+            }
         }
 
         for key in obsolete.keys { self.closers.removeValue(forKey: key)?.cancel() }

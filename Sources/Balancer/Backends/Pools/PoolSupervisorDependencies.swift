@@ -64,7 +64,11 @@ extension PoolSupervisor {
             wakeQueuedRequests: @escaping () -> Void,
             closeTCPStreams: @escaping (SharedBackendState) -> Void = { _ in },
             closeTunnels: @escaping (SharedBackendState) -> Void = { _ in },
-            closeGradually: @escaping (LongLivedKind, SharedBackendState, GradualClose) -> Task<Void, Never>? = { _, _, _ in nil },
+            closeGradually: @escaping (LongLivedKind, SharedBackendState, GradualClose) -> Task<Void, Never>? = {
+                _,
+                _,
+                _ in nil
+            },
             onAddressesChanged: @escaping (SharedBackendState) -> Void = { _ in },
             closeIdleConnections: @escaping (SharedBackendState, @escaping @Sendable (Bool) -> Void) -> Void = {
                 $1(false)

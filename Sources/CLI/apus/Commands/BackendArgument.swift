@@ -51,7 +51,9 @@ struct BackendArgument: ExpressibleByArgument, Hashable, CustomStringConvertible
     ///
     /// An override of that address does not pass to the server that replaces it in DNS.
     func resolvedAddress(of target: BackendArgument, in pools: [PoolReport]) -> BackendArgument? {
-        let report: BackendReport? = pools.first { $0.name == target.pool }?.backends.first { $0.name == target.backend }
+        let report: BackendReport? = pools.first { $0.name == target.pool }?.backends.first {
+            $0.name == target.backend
+        }
         return report?.resolvedAddresses.first(where: matches).map { BackendArgument(pool: target.pool, backend: $0) }
     }
 

@@ -23,7 +23,8 @@ struct BackendOverrideAdmin: Sendable {
         let backends = await self.proxy.report(ofBackend: command.backend, inPool: command.pool)
         let exists: Bool = backends?.contains { $0.isNamed(command.backend) } == true
         // A reset by address clears only an override of that address; the caller can then try the backend's name.
-        let isOwnName: Bool = backends?.contains { [$0.name, $0.configuredEntryName].contains(command.backend) } == true
+        let isOwnName: Bool =
+            backends?.contains { [$0.name, $0.configuredEntryName].contains(command.backend) } == true
         var isKnown: Bool = value == nil ? isOwnName : exists
         // An override can be cleared even if its backend no longer exists.
         if !isKnown, value == nil {
@@ -82,7 +83,8 @@ struct BackendOverrideAdmin: Sendable {
         let present: Set<[String]> = Set(
             await self.proxy.report().pools.flatMap { pool in pool.backends.map { [pool.name, $0.name] } }
         )
-        let candidates: [BackendOverride] = active
+        let candidates: [BackendOverride] =
+            active
             .filter { !$0.currentSubjects.contains { present.contains([$0.pool, $0.backend]) } }
             .sorted { $0.isPermanent == $1.isPermanent ? $0.time < $1.time : $1.isPermanent }
         var cleared: Int = 0
@@ -102,7 +104,8 @@ struct BackendOverrideAdmin: Sendable {
 
     func report(where isIncluded: (BackendOverride.Subject) -> Bool = { _ in true }) async -> [BackendOverrideReport] {
         let now = WallClock.unixMilliseconds
-        return await self.cluster.overrides().underCurrentNames.filter { isIncluded($0.subject) }.map { backendOverride in
+        return await self.cluster.overrides().underCurrentNames.filter { isIncluded($0.subject) }.map {
+            backendOverride in
             let subject = backendOverride.subject
             let isListed = self.discovery.origin(ofBackend: subject.backend, inPool: subject.pool) == .list
             let isAddition =
@@ -117,7 +120,9 @@ struct BackendOverrideAdmin: Sendable {
 
     /// Removes all overrides of a backend.
     func removeOverrides(pool: String, backend: String) async -> AdminCommandOutcome {
-        func isSelected(_ subject: BackendOverride.Subject) -> Bool { subject.pool == pool && subject.backend == backend }
+        func isSelected(_ subject: BackendOverride.Subject) -> Bool {
+            subject.pool == pool && subject.backend == backend
+        }
         let active: [BackendOverride] = await self.cluster.overrides()
         let current: [BackendOverride] = active.filter { $0.currentSubjects.contains(where: isSelected) }
         let subjects: [BackendOverride.Subject] =

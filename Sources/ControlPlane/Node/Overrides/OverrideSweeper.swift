@@ -76,8 +76,10 @@ final class OverrideSweeper: Service {
         }
 
         let keys: [BackendOverride.Subject: BackendKey] = orphans.mapValues(\.reportKey)
-        var stale: [BackendOverride] = self.orphanTracker.withLock { $0.updateAndFindStale(missingBackends: keys, at: now) }
-            .compactMap { orphans[$0] }
+        var stale: [BackendOverride] = self.orphanTracker.withLock {
+            $0.updateAndFindStale(missingBackends: keys, at: now)
+        }
+        .compactMap { orphans[$0] }
         for index in stale.indices {
             for target in stale[index].targets.indices { stale[index].targets[target].otherPools = nil }
         }
@@ -92,7 +94,9 @@ final class OverrideSweeper: Service {
         }
         var gone: [BackendOverride.Subject: BackendKey] = [:]
         var namesByPool: [String: Set<String>] = [:]
-        for subject in ending.flatMap(\.currentSubjects) { namesByPool[subject.pool, default: []].insert(subject.backend) }
+        for subject in ending.flatMap(\.currentSubjects) {
+            namesByPool[subject.pool, default: []].insert(subject.backend)
+        }
         for (pool, names) in namesByPool {
             namesByPool[pool] = self.discovery.backendsMissingFromDiscovery(names, of: pool)
         }
@@ -106,5 +110,7 @@ final class OverrideSweeper: Service {
 
 extension BackendOverride {
     /// The key under which members list the override's backend in their load reports, whatever they call it.
-    fileprivate var reportKey: BackendKey { GossipKeyHasher.backendKey(self.subject.backend, inPool: self.subject.pool) }
+    fileprivate var reportKey: BackendKey {
+        GossipKeyHasher.backendKey(self.subject.backend, inPool: self.subject.pool)
+    }
 }

@@ -10,7 +10,8 @@ struct RenamedOverrides {
     init(changing subject: BackendOverride.Subject, in cluster: ClusterService) async {
         self.subject = subject
         self.cluster = cluster
-        for backendOverride in await cluster.overrides() where backendOverride.currentSubjects != [backendOverride.subject] {
+        for backendOverride in await cluster.overrides()
+        where backendOverride.currentSubjects != [backendOverride.subject] {
             self.remaining[backendOverride.subject] = backendOverride
         }
     }

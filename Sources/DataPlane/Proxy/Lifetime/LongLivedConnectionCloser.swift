@@ -31,7 +31,10 @@ struct LongLivedConnectionCloser: Sendable {
         await self.watchTraffic()
         guard (try? await Task.sleep(until: start)) != nil else { return }
 
-        let interval: Duration = min(max(period.length / Self.stepsPerPeriod, Self.stepIntervals.min), Self.stepIntervals.max)
+        let interval: Duration = min(
+            max(period.length / Self.stepsPerPeriod, Self.stepIntervals.min),
+            Self.stepIntervals.max
+        )
         var pacer: ClosePacer = ClosePacer()
         var (quota, closed, lastStep): (Int, Int, ContinuousClock.Instant) = (0, 0, start)
         while true {
@@ -115,7 +118,8 @@ extension Worker {
         switch closer.kind {
         case .webSocket:
             for connection in self.clients.connections(where: { $0.exchange?.stateMachine.isTunnel == true }) {
-                guard let exchange = connection.exchange, closer.backend.map({ Tunnel.isOpen(exchange, to: $0) }) ?? true,
+                guard let exchange = connection.exchange,
+                    closer.backend.map({ Tunnel.isOpen(exchange, to: $0) }) ?? true,
                     step.select(openedAt: exchange.stats.startedAt, isClosable: Tunnel.isBetweenFrames(exchange))
                 else { continue }
                 Tunnel.close(on: connection, reason: reason)
