@@ -4,9 +4,11 @@ import Testing
 @testable import ConfigurationReader
 
 @Suite struct ComparableSettingsTests {
-    private func entries(_ yaml: String, secret: String = "hunter2") throws -> [ComparableSettings.Entry] {
+    private func entries(_ yaml: String) throws -> [ComparableSettings.Entry] { try settings(yaml).entries }
+
+    private func settings(_ yaml: String, secret: String = "hunter2") throws -> ComparableSettings {
         try FakeHost(files: ["a.yaml": yaml, "/secret": secret], variables: ["SECRET": secret]).load("a.yaml")
-            .comparableSettings.entries
+            .comparableSettings
     }
 
     @Test func notation_is_no_difference() throws {
@@ -93,12 +95,22 @@ import Testing
         Sample.pool("fastcgi: {root: /srv, params: {DSN: '${env:SECRET}'}}"),
         Sample.pool("fastcgi: {root: /srv, params: {DB_PASSWORD: LITERAL}}"),
     ])
-    func secrets_have_no_effect(yaml: String) throws {
+    func secrets_are_kept_apart_from_the_entries(yaml: String) throws {
         let (one, other) = try (
-            entries(yaml.replacing("LITERAL", with: "first"), secret: "first"),
-            entries(yaml.replacing("LITERAL", with: "second"), secret: "second")
+            settings(yaml.replacing("LITERAL", with: "first"), secret: "first"),
+            settings(yaml.replacing("LITERAL", with: "second"), secret: "second")
         )
-        #expect(one == other && one.contains { $0.value.contains("(hidden)") })
+        #expect(one.entries == other.entries && one.entries.contains { $0.value.contains("(hidden)") })
+        #expect(one.secretValues != other.secretValues)
+        #expect(one.secretValues.keys.allSatisfy { one.entries[$0 - 1].value.contains("(hidden)") })
+    }
+
+    @Test func the_source_of_a_secret_is_no_difference() throws {
+        let values = try ["hunter2", "${env:SECRET}", "${file:/secret}"].map {
+            try settings(Sample.routes("- {pool: api, request_headers: {set: {Authorization: 'Bearer \($0)'}}}"))
+                .secretValues
+        }
+        #expect(values[0].count == 1 && values[0] == values[1] && values[0] == values[2])
     }
 
     @Test(arguments: [

@@ -28,6 +28,14 @@ import Testing
         #expect(try JSONDocumentCodec.decode(ConfigurationDiff.self, from: JSONDocumentCodec.encode(diff)) == diff)
     }
 
+    @Test func members_with_unknown_secrets_are_named() throws {
+        var diff = ConfigurationDiff()
+        diff.configurations = [.init(name: "A", members: ["a", "b"], isCompared: true)]
+        diff.membersWithUnknownSecrets = ["b"]
+        #expect(ReportFormatter.diff(diff).last?.hasPrefix("secrets were not compared for b; ") == true)
+        #expect(try JSONDocumentCodec.decode(ConfigurationDiff.self, from: JSONDocumentCodec.encode(diff)) == diff)
+    }
+
     @Test func a_lost_member_is_named() {
         var diff = ConfigurationDiff()
         (diff.configurations, diff.lostMembers) = ([.init(name: "A", members: ["a"], isCompared: true)], ["b"])

@@ -1,6 +1,7 @@
 import Base
 package import Gossip
 package import Logging
+import NIOConcurrencyHelpers
 package import NIOCore
 import ServiceLifecycle
 
@@ -17,6 +18,7 @@ package final class ClusterService: Service {
     let gossipDriver: GossipStateMachineDriver
     private let eventLoop: any EventLoop
     private let security: ClusterSettings.Security
+    private let activeKeys: NIOLockedValueBox<KeyRing?>
     /// Resolved as soon as the sockets are bound.
     private let socketsBound = FutureValue<SocketAddress>()
     /// Resolved once the node has started gossiping.
@@ -32,16 +34,17 @@ package final class ClusterService: Service {
         wallClock: @escaping @Sendable () -> UInt64,
         logger: Logger
     ) throws(KeyFileError) {
-        let security: GossipEncryptionMode =
+        let keys: KeyRing? =
             switch settings.security {
-            case .keyFile(let path): .sealed(try ClusterKeyFile.read(at: path))
-            case .insecure: .insecure
+            case .keyFile(let path): try ClusterKeyFile.read(at: path)
+            case .insecure: nil
             }
+        self.activeKeys = NIOLockedValueBox(keys)
         self.security = settings.security
         self.eventLoop = eventLoop
         self.gossipDriver = GossipStateMachineDriver(
             settings: settings,
-            security: security,
+            security: keys.map { .sealed($0) } ?? .insecure,
             hooks: hooks,
             eventLoop: eventLoop,
             wallClock: wallClock,
@@ -207,6 +210,9 @@ package final class ClusterService: Service {
         )
     }
 
+    /// The cluster keys in use; nil in an insecure cluster.
+    package var keys: KeyRing? { self.activeKeys.withLockedValue { $0 } }
+
     /// Rereads the key file without applying its keys.
     ///
     /// Returns nil in an insecure cluster.
@@ -219,6 +225,7 @@ package final class ClusterService: Service {
     ///
     /// The first encrypts outgoing packets, and any of them can decrypt incoming ones.
     package func replaceKeys(_ ring: KeyRing) {
+        self.activeKeys.withLockedValue { $0 = ring }
         let runner = self.gossipDriver
         self.eventLoop.execute { runner.transport.replaceKeys(ring) }
     }

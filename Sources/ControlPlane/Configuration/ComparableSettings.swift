@@ -2,7 +2,7 @@ package import Base
 
 /// The settings that members are expected to share, in a form that does not depend on how the files are written.
 ///
-/// The node's own name and addresses are omitted, and so is the content of every secret.
+/// The node's own name and addresses are omitted. The entries have a placeholder for each secret.
 package struct ComparableSettings: Sendable, Equatable {
     /// One key, or an item that has keys of its own, such as a pool or a route.
     package struct Entry: Sendable, Equatable, BinaryPackable {
@@ -25,11 +25,11 @@ package struct ComparableSettings: Sendable, Equatable {
     }
 
     /// The entries in a canonical order, each after its parent.
-    package var entries: [Entry]
+    package var entries: [Entry] = []
+    /// The complete values of the entries that have a placeholder, by the entry's 1-based position.
+    package var secretValues: [Int: String] = [:]
 
-    package init(entries: [Entry] = []) {
-        self.entries = entries
-    }
+    package init() {}
 
     /// Always true: the entries only restate a configuration, and must not decide whether two of them are equal.
     package static func == (_: Self, _: Self) -> Bool { true }

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Base
+import Gossip
 import TestTraits
 import Testing
 
@@ -10,13 +11,42 @@ import Testing
 @Suite(.sockets) struct ConfigurationDiffTests {
     private static let listener = "listeners: {web: {address: '0.0.0.0:80', pool: p0}}\n"
 
-    private func differences(_ files: [String], limit: Int = 100) throws -> (lines: [String], omitted: Int) {
-        var table = SettingsTable()
-        for (name, file) in zip(["A", "B", "C"], files) {
-            let bytes = BinaryPacker.encode(ConfigurationSummary(try configuration(file)))
-            table.add(try #require(BinaryPacker.decode(ConfigurationSummary.self, in: bytes)).entries, of: name)
+    /// Returns the text of a key file with one key for each number.
+    private static func keyFile(_ numbers: UInt8...) -> String {
+        numbers.map { Base64.encodedString(of: Array($0..<$0 + 32)) + "\n" }.joined()
+    }
+
+    private static func file(routes: [String], listener: String = "", security: String = "key_file: /key") -> String {
+        "listeners: {web: {address: '0.0.0.0:80', \(listener)routes: [\(routes.joined(separator: ", "))]}}\n"
+            + "pools: {p0: {backends: [10.0.0.1:80]}}\ncluster: {address: '127.0.0.1:7946', \(security)}"
+    }
+
+    private static func site(_ name: String, status: Int = 200) -> String {
+        "{match: {host: \(name)}, respond: {status: \(status)}}"
+    }
+
+    private static func route(token: String) -> String {
+        "{pool: p0, request_headers: {set: {Authorization: \(token)}}}"
+    }
+
+    /// Returns what a member with this file and these keys sends when it is asked for its entries.
+    private func response(_ file: String, keyFile: String? = Self.keyFile(1)) throws -> [UInt8] {
+        let keys = try keyFile.map { try ClusterKeyFile.parse(Array($0.utf8), fileName: "keys") }
+        let query = ConfigurationQuery(wantsEntries: true, keyID: keys?.sealingKey.id.rawValue ?? 0)
+        return BinaryPacker.encode(query.response(from: ConfigurationSummary(try configuration(file)), keys: keys))
+    }
+
+    /// Compares files; the configuration named `older` responds as 0.7.0 does, without hashes of secrets.
+    private func differences(_ files: [String], limit: Int = 100, older: String? = nil) throws
+        -> (lines: [String], omitted: Int)
+    {
+        let columns = try zip(["A", "B", "C"], files).map { name, file in
+            let bytes =
+                try name == older ? BinaryPacker.encode(ConfigurationSummary(configuration(file))) : response(file)
+            let decoded = try #require(BinaryPacker.decode(ConfigurationQuery.Response.self, in: bytes))
+            return SettingsColumn(name: name, decoded)
         }
-        let (listed, omitted) = table.differences(limit: limit)
+        let (listed, omitted) = SettingsTable(columns).differences(limit: limit)
         let lines = listed.map { difference in
             difference.key + difference.values.map { " \($0.configurations.joined())=\($0.text ?? "nil")" }.joined()
         }
@@ -63,8 +93,97 @@ import Testing
         #expect((summaries[0].digest != summaries[1].digest) == hasKey)
         #expect(
             try differences(files).lines
-                == (hasKey ? ["listeners.web.routes[0].respond.body A=(hidden) B=(hidden)"] : [])
+                == (hasKey ? ["listeners.web.routes[all].respond.body A=(hidden) B=(hidden)"] : [])
         )
+    }
+
+    @Test func a_missing_route_does_not_shift_the_others() throws {
+        let sites = (0..<20).map { Self.site("s\($0).test") }
+        let other = sites[1..<19] + [Self.site("s19.test", status: 404)]
+        #expect(
+            try differences([Self.file(routes: sites), Self.file(routes: Array(other))], older: "B").lines == [
+                "listeners.web.routes[host: s0.test] A=(set) B=nil",
+                "listeners.web.routes[host: s19.test].respond.status A=200 B=404",
+            ]
+        )
+    }
+
+    @Test(arguments: ["x-tenant", "x-api-key"])
+    func routes_with_hidden_conditions_are_told_apart(header: String) throws {
+        let files = [["t1", "t2", "t3"], ["t1", "t3"]].map { tenants in
+            Self.file(routes: tenants.map { "{match: {headers: {\(header): {exact: \($0)}}}, pool: p0}" })
+        }
+        #expect(try differences(files).lines == ["listeners.web.routes[headers: (hidden) #2] A=(set) B=nil"])
+    }
+
+    @Test func a_missing_item_of_another_list_does_not_shift_the_others() throws {
+        let files = [[1, 2, 3], [2, 3], [1, 2, 3]].map { counts in
+            let limits = counts.map { "{requests: \($0), per: \($0)s}" }.joined(separator: ", ")
+            return Self.file(routes: ["{pool: p0}"], listener: "rate_limit: [\(limits)], ")
+        }
+        #expect(try differences(files).lines == ["listeners.web.rate_limit[0] AC=(set) B=nil"])
+    }
+
+    @Test(arguments: [
+        ("bcda", ["[host: a] A=before routes[host: b] B=after routes[host: b]"]),
+        ("dabc", ["[host: d] A=after routes[host: a] B=before routes[host: a]"]),
+        ("bdc", ["[host: a] A=(set) B=nil", "[host: c] A=before routes[host: d] B=after routes[host: d]"]),
+        ("abcd", []),
+    ])
+    func a_moved_route_is_one_difference(order: String, lines: [String]) throws {
+        let files = ["abcd", order].map { Self.file(routes: $0.map { Self.site("\($0)") }) }
+        #expect(try differences(files).lines == lines.map { "listeners.web.routes" + $0 })
+    }
+
+    @Test func secrets_differ_only_if_both_are_known() throws {
+        let files = ["first", "second", "first"].map { Self.file(routes: [Self.route(token: $0)]) }
+        let key = "listeners.web.routes[all].request_headers.set"
+        #expect(try differences(files).lines == ["\(key) AC=(hidden) B=(hidden)"])
+        #expect(try differences(files, older: "C").lines == ["\(key) A=(hidden) B=(hidden)"])
+        #expect(try differences(files, older: "B").lines == [])
+    }
+
+    @Test func a_secret_affects_a_response_only_through_the_cluster_key() throws {
+        let files = ["first", "second"].map { Self.file(routes: [Self.route(token: $0)], security: "insecure: true") }
+        #expect(try response(files[0], keyFile: nil) == response(files[1], keyFile: nil))
+
+        let hashes = try [Self.keyFile(1), Self.keyFile(2)].map {
+            let bytes = try response(Self.file(routes: [Self.route(token: "first")]), keyFile: $0)
+            return BinaryPacker.decode(ConfigurationQuery.Response.self, in: bytes)?.secrets?.entries.map(\.hash)
+        }
+        #expect(hashes[0]?.count == 1 && hashes[0] != hashes[1])
+    }
+
+    @Test func unknown_secrets_divide_no_group() {
+        let group = ConfigurationGroup(name: "A", digest: 1, members: ["a", "b", "c"])
+        func names(_ secrets: [String: UInt64]) -> [String] {
+            group.divided(bySecrets: secrets).map { $0.name + $0.members.joined() }
+        }
+        #expect(names([:]) == ["Aabc"] && names(["a": 1, "b": 1, "x": 2]) == ["Aabc"])
+        #expect(names(["a": 1, "c": 2]) == ["A.1a", "A.2c", "Ab"])
+    }
+
+    @Test func members_compare_secrets_during_a_key_rotation() async throws {
+        let listener = "routes: [\(Self.route(token: "first"))]"
+        try await withCluster(pools: "pools: {p0: {backends: ['127.0.0.1:1']}}", listener: listener) { cluster in
+            let paths = try [cluster.write("a.key", Self.keyFile(1, 2)), cluster.write("b.key", Self.keyFile(2, 1))]
+            let nodes = [
+                try await cluster.start("a", keys: "key_file: \(paths[0])"),
+                try await cluster.start("b", keys: "key_file: \(paths[1])"),
+            ]
+            for node in nodes {
+                _ = try await diff(at: node) {
+                    $0.configurations.map(\.members) == [["a", "b"]] && $0.membersWithUnknownSecrets == nil
+                }
+            }
+
+            try await nodes[1].reload(cluster.file(of: "b").replacing("first", with: "second"))
+            for node in nodes {
+                let diff = try await diff(at: node) { !$0.differences.isEmpty }
+                #expect(diff.configurations.map(\.name) == ["A.1", "A.2"])
+                #expect(diff.differences.flatMap(\.values).map(\.text) == ["(hidden)", "(hidden)"])
+            }
+        }
     }
 
     @Test func the_most_common_configuration_is_named_first() {

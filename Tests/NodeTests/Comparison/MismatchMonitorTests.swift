@@ -53,6 +53,17 @@ import Testing
         #expect(try script.problems(at: 75, members) == [])
     }
 
+    @Test(arguments: [([1, 2], 1), ([1, nil, 2], 1), ([1, 1], 0), ([1, nil], 0)] as [([UInt64?], Int)])
+    func only_known_secrets_that_differ_on_one_host_are_a_problem(secrets: [UInt64?], count: Int) {
+        var members = secrets.enumerated().map {
+            MismatchMonitor.Member(name: "a-\($0)", host: "a", instance: UInt16($0 + 1), digest: 7, secretsDigest: $1)
+        }
+        members.append(.init(name: "b-1", host: "b", instance: 1, digest: 7, secretsDigest: 3))
+        var monitor = MismatchMonitor()
+        #expect(monitor.update(members, isInRollout: false, drainTime: .zero, now: .zero).isEmpty)
+        #expect(monitor.update(members, isInRollout: false, drainTime: .zero, now: .seconds(30)).count == count)
+    }
+
     @Test func different_limits_for_one_backend_are_a_problem() throws {
         var script = Script()
         let members = ["a": old, "b": old, "c": plain]

@@ -7,6 +7,19 @@ import Base
 struct ComparableSettingsBuilder {
     private typealias ValueType = ConfigurationKey.ValueType
 
+    /// The treatment of secrets while a value is rendered, and what was found in the value.
+    private struct Rendering {
+        var revealsSecrets: Bool = false
+        var hasSecret: Bool = false
+        var isConfidential: Bool = false
+
+        /// Records a secret, and returns whether to hide it.
+        mutating func hidesSecret() -> Bool {
+            hasSecret = true
+            return !revealsSecrets
+        }
+    }
+
     /// The sections with named items, and the keys that are declared for an item.
     private static let namedSections: KeyValuePairs<String, [ConfigurationKey]> = [
         "listeners": ListenerKeys.listener, "pools": PoolKeys.pool, "maps": [],
@@ -22,7 +35,7 @@ struct ComparableSettingsBuilder {
 
     private let pools: [String: Pool]
     private let secrets: SecretTracker
-    private var entries: [ComparableSettings.Entry] = []
+    private var settings: ComparableSettings = ComparableSettings()
 
     static func build(_ root: ConfigurationTree, pools: [Pool], secrets: SecretTracker) -> ComparableSettings {
         var builder: Self = Self(pools: Dictionary(pools.map { ($0.name, $0) }) { $1 }, secrets: secrets)
@@ -36,7 +49,7 @@ struct ComparableSettingsBuilder {
         for section in sections where plainSections.contains(section.key) {
             builder.add(section.tree, .section([]), named: section.key, keys: [section.key], to: 0)
         }
-        return ComparableSettings(entries: builder.entries)
+        return builder.settings
     }
 
     private init(pools: [String: Pool], secrets: SecretTracker) { (self.pools, self.secrets) = (pools, secrets) }
@@ -46,8 +59,8 @@ struct ComparableSettingsBuilder {
     private mutating func append(_ key: String, _ value: String, isConfidential: Bool = false, to parent: Int) -> Int {
         var entry: ComparableSettings.Entry = ComparableSettings.Entry()
         (entry.parent, entry.key, entry.value, entry.isConfidential) = (parent, key, value, isConfidential)
-        entries.append(entry)
-        return entries.count
+        settings.entries.append(entry)
+        return settings.entries.count
     }
 
     /// Adds the keys of a mapping; `keys` leads to the mapping from the root, and `prefix` from the parent.
@@ -87,9 +100,13 @@ struct ComparableSettingsBuilder {
         } else if let declarations = type?.sectionKeys, tree.hasKeys {
             addKeys(of: tree, declarations, prefix: name + ".", keys: keys, to: parent)
         } else {
-            var isConfidential: Bool = false
-            let value: String = render(tree, type, keys: keys, isConfidential: &isConfidential)
-            append(name, value, isConfidential: isConfidential, to: parent)
+            var rendering: Rendering = Rendering()
+            let value: String = render(tree, type, keys: keys, &rendering)
+            let position: Int = append(name, value, isConfidential: rendering.isConfidential, to: parent)
+            guard rendering.hasSecret else { return }
+
+            rendering.revealsSecrets = true
+            settings.secretValues[position] = render(tree, type, keys: keys, &rendering)
         }
     }
 
@@ -129,35 +146,38 @@ struct ComparableSettingsBuilder {
         }
     }
 
-    /// Returns a value as one line, with a placeholder for each secret.
-    private func render(_ tree: ConfigurationTree, _ type: ValueType?, keys: [String], isConfidential: inout Bool)
+    /// Returns a value as one line.
+    private func render(_ tree: ConfigurationTree, _ type: ValueType?, keys: [String], _ rendering: inout Rendering)
         -> String
     {
         switch tree.value {
-        case .secret, .invalid:
+        case .invalid:
             return Secrets.placeholder
+        case .secret(let text):
+            return rendering.hidesSecret() ? Secrets.placeholder : text
         case .plain(let text), .quoted(let text):
             if secrets.containsSecret(at: tree.location) || Self.isCredential(text, keys: keys) {
-                return Secrets.placeholder
+                return rendering.hidesSecret() ? Secrets.placeholder : text
             }
             let isPublic: Bool = Self.isPublic(text, keys: keys)
-            if !isPublic { isConfidential = true }
+            if !isPublic { rendering.isConfidential = true }
             if text.containsURL, text.contains(where: { $0 == "@" || $0 == "?" }) {
-                return Self.withoutCredentials(url: text)
+                return rendering.hidesSecret() ? Self.withoutCredentials(url: text) : text
             }
             let isRate: Bool = keys == ["traces", "sample"] || keys == ["traces", "sample", "share"]
             let types: [ValueType] = type?.alternatives ?? (isRate ? [.rate] : isPublic ? [.boolean, .timeout] : [])
             return types.lazy.compactMap { $0.canonicalText(of: text, key: keys.last ?? "") }.first ?? text
         case .list(let elements):
-            let texts: [String] = elements.map { render($0, type, keys: keys, isConfidential: &isConfidential) }
+            let texts: [String] = elements.map { render($0, type, keys: keys, &rendering) }
             // A list of one scalar or mapping may be written without the brackets.
             return texts.count == 1 && !elements[0].isList ? texts[0] : "[\(texts.joined(separator: ", "))]"
         case .mapping(let entries):
             let pairs: [String] = entries.map { entry in
-                var key: String = secrets.containsSecret(at: entry.keyLocation) ? Secrets.placeholder : entry.key
+                let isHidden: Bool = secrets.containsSecret(at: entry.keyLocation) && rendering.hidesSecret()
+                var key: String = isHidden ? Secrets.placeholder : entry.key
                 if keys.last == "error_pages" || keys.last == "ttl" { key = StatusSyntax.asClass(key) ?? key }
-                if !Self.isPublic(key, keys: keys + [entry.key]) { isConfidential = true }
-                return "\(key): " + render(entry.tree, type, keys: keys + [entry.key], isConfidential: &isConfidential)
+                if !Self.isPublic(key, keys: keys + [entry.key]) { rendering.isConfidential = true }
+                return "\(key): " + render(entry.tree, type, keys: keys + [entry.key], &rendering)
             }
             // The first matching regex of a map wins.
             let isOrdered: Bool = keys.first == "maps" && keys.last == "regex"

@@ -2,7 +2,7 @@
 package struct ConfigurationDiff: Sendable, Equatable, Codable {
     /// The members that run one configuration.
     package struct Group: Sendable, Equatable, Codable {
-        /// The configuration's letter, as in `apus members`.
+        /// The configuration's letter, as in `apus members`; `A.1` and `A.2` differ only in secrets.
         package var name: String
         package var members: [String]
         /// Whether a member has sent the settings; if not, the differences omit this configuration.
@@ -51,6 +51,8 @@ package struct ConfigurationDiff: Sendable, Equatable, Codable {
     package var unknownMembers: [String] = []
     /// The members that have recently become unreachable, and may still serve with another configuration.
     package var lostMembers: [String] = []
+    /// The members whose secrets could not be compared; nil if there are none.
+    package var membersWithUnknownSecrets: [String]?
     package var differences: [Difference] = []
     /// The number of differences beyond the listed ones.
     package var omittedCount: Int = 0
@@ -59,6 +61,7 @@ package struct ConfigurationDiff: Sendable, Equatable, Codable {
         case configurations, differences
         case unknownMembers = "unknown"
         case lostMembers = "lost"
+        case membersWithUnknownSecrets = "unknown_secrets"
         case omittedCount = "omitted"
     }
 

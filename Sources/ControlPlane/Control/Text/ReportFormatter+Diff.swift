@@ -4,6 +4,14 @@ extension ReportFormatter {
 
     /// Formats the output of `apus diff`.
     package static func diff(_ diff: ConfigurationDiff) -> [String] {
+        let note: String? = diff.membersWithUnknownSecrets.map {
+            "secrets were not compared for \($0.joined(separator: ", ")); "
+                + "that needs cluster.key_file, and a response from a release after 0.7.0"
+        }
+        return comparison(diff) + (note.map { [$0] } ?? [])
+    }
+
+    private static func comparison(_ diff: ConfigurationDiff) -> [String] {
         if diff.configurations.count == 1, diff.unknownMembers.isEmpty, diff.lostMembers.isEmpty {
             let count: Int = diff.configurations[0].members.count
             return [count == 1 ? "this node is the only member" : "\(count) members run the same configuration"]

@@ -19,11 +19,15 @@ struct ConfigurationSummary: BinaryPackable, Sendable {
         }
     }
 
-    /// The hash of all entries, which the node gossips.
+    /// The hash of all entries, which the node gossips; it does not depend on secrets.
     var digest: UInt64 = 0
     /// The settings, with a hash in place of each confidential value.
     var entries: [ComparableSettings.Entry] = []
     var limits: [Limit] = []
+    /// The SHA-256 of each value with a secret, by the entry's position; only ``SecretHashes`` leave the node.
+    private(set) var unkeyedSecretHashes: [Int: [UInt8]] = [:]
+    /// Whether the digest omits a value that other members may have set differently.
+    private(set) var hasSecrets: Bool = false
 
     mutating func pack(_ packer: inout BinaryPacker) {
         packer.packInteger(&self.digest)
@@ -42,6 +46,12 @@ extension ConfigurationSummary {
             self.entries[index].value =
                 configuration.canSendSecretsToMembers ? "\(Self.hash(Array(self.entries[index].value.utf8)))" : ""
         }
+        self.unkeyedSecretHashes = configuration.comparableSettings.secretValues.mapValues {
+            SHA256.hash(Array($0.utf8))
+        }
+        let omitsConfidentialText: Bool =
+            !configuration.canSendSecretsToMembers && self.entries.contains(where: \.isConfidential)
+        self.hasSecrets = omitsConfidentialText || !self.unkeyedSecretHashes.isEmpty
         self.digest = Self.hash(BinaryPacker.encode(self))
         self.limits = configuration.staticPools.flatMap { pool in
             pool.backends.filter { !$0.address.isLocalOnly }.map {

@@ -10,6 +10,8 @@ struct MismatchMonitor {
         /// The instance number, or 0 if the member has none.
         var instance: UInt16
         var digest: UInt64
+        /// The digest of the secrets, which is known only for the instances of this node's host.
+        var secretsDigest: UInt64?
     }
 
     private enum Subject: Hashable {
@@ -41,7 +43,7 @@ struct MismatchMonitor {
         (self.limits[summary.digest], self.members) = (summary.limits, nil)
     }
 
-    /// Returns the problems, each with a complete sentence that is the same on all nodes.
+    /// Returns the problems, each with a complete sentence that is the same on all nodes that find it.
     ///
     /// - Parameters:
     ///   - members: The members to compare, sorted by name.
@@ -69,8 +71,14 @@ struct MismatchMonitor {
         (self.members, self.limits) = (members, self.limits.filter { names[$0.key] != nil })
         var found: [Subject: [String: [String]]] = [:]
         // Nodes without a number may share a machine and still have separate files.
-        for member in members where member.instance > 0 {
-            found[.host(member.host), default: [:]]["\(member.digest)", default: []].append(member.name)
+        for (host, instances) in Dictionary(grouping: members.filter { $0.instance > 0 }, by: \.host) {
+            var (digests, secrets): ([String: UInt64], [String: UInt64]) = ([:], [:])
+            for member in instances {
+                (digests[member.name], secrets[member.name]) = (member.digest, member.secretsDigest)
+            }
+            for group in ConfigurationGroup.groups(of: digests).flatMap({ $0.divided(bySecrets: secrets) }) {
+                found[.host(host), default: [:]]["\(group.digest) \(group.secretsDigest ?? 0)"] = group.members
+            }
         }
         for (digest, limits) in self.limits {
             for limit in limits {
