@@ -4,16 +4,16 @@ extension ErrorMessageTests {
             Sample.root("cluster: on"),
             "8:10",
             """
-            cluster: must be a mapping with the keys name, address, advertise, join, key_file, insecure, \
-            gossip_interval, join_timeout, got on
+            cluster: must be a mapping with the keys name, address, interface, network, advertise, join, \
+            key_file, insecure, gossip_interval, join_timeout, got on
             """
         ),
         ErrorCase(
             Sample.root("cluster: {seeds: [10.0.0.1:7946], insecure: true}"),
             "8:11",
             """
-            cluster.seeds: unknown key; known keys are name, address, advertise, join, key_file, insecure, \
-            gossip_interval, join_timeout
+            cluster.seeds: unknown key; known keys are name, address, interface, network, advertise, join, \
+            key_file, insecure, gossip_interval, join_timeout
             """
         ),
         ErrorCase(
@@ -112,6 +112,27 @@ extension ErrorMessageTests {
     ]
 
     static let members: [ErrorCase] = [
+        ErrorCase(
+            Sample.root("cluster: {insecure: true, interface: 10.0.0.0/24}"),
+            "8:38",
+            """
+            cluster.interface: must be the name of an interface, such as eth1, got "10.0.0.0/24"; for a \
+            network, use cluster.network
+            """
+        ),
+        ErrorCase(
+            Sample.root("cluster: {insecure: true, network: eth1}"),
+            "8:36",
+            "cluster.network: must be a network such as 10.0.0.0/24, got eth1; for an interface, use cluster.interface"
+        ),
+        ErrorCase(
+            Sample.root("cluster: {insecure: true, interface: eth1, address: 10.0.0.5:7000}"),
+            "8:38",
+            """
+            cluster.interface: cluster.address already names an address; remove it, or set only its port, as in \
+            0.0.0.0:7000
+            """
+        ),
         ErrorCase(
             Sample.root("cluster: {insecure: true, advertise: 0.0.0.0:7946}"),
             "8:38",

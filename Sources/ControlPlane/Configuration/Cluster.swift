@@ -11,6 +11,10 @@ extension Configuration {
         ///
         /// Default `0.0.0.0:7946`: other hosts must reach it, and memberlist and Serf use the same port.
         package var address: Endpoint
+        /// The interface whose address replaces the wildcard in ``address``.
+        package var interface: String?
+        /// The network in which this host has the address that replaces the wildcard in ``address``; never `.unix`.
+        package var network: AddressRange?
         /// The IP address and port at which other members should contact this node, such as its NAT address; never a wildcard.
         package var advertisedAddress: Endpoint?
         /// Seed members (`.ip` or `.host`); one live seed is enough, and the list may include this node.

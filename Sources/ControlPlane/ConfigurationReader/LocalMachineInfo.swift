@@ -29,6 +29,8 @@ package struct LocalMachineInfo: Sendable {
     package var hasUntrustedLink: @Sendable (_ path: String) -> Bool = { _ in false }
     /// Returns whether a Unix socket's permissions keep the node from connecting to it.
     package var isSocketForbidden: @Sendable (_ path: String) -> Bool = { _ in false }
+    /// Returns why `cluster.interface` and `cluster.network` select no address of this host, or nil if they select one.
+    package var checkGossipAddress: @Sendable (Configuration.Cluster) -> String? = { _ in nil }
     /// Returns why an address cannot be bound, or nil if it can.
     package var checkAddressBindable: @Sendable (_ address: Endpoint, _ use: AddressUse) -> ReferencedFileDiagnostic?
 

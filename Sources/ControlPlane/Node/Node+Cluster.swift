@@ -126,7 +126,7 @@ extension Node {
             nodeName: context.name,
             epoch: MemberIdentity.epoch(forProcessStartedAt: WallClock.unixMilliseconds),
             metadata: self.memberMetadata(context),
-            bindAddress: try section?.address.socketAddress,
+            bindAddress: try section.map { try (GossipAddressSelector($0)?.endpoint() ?? $0.address).socketAddress },
             security: section?.security.settings ?? .insecure,
             stateDirectory: context.configuration.node.stateDirectory
         )

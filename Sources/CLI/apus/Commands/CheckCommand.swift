@@ -36,6 +36,7 @@ struct CheckCommand: AsyncParsableCommand {
         host.checkPathWritable = { HostConfigurationEnvironment.writeAccessError(forFile: $0, units: units) }
         host.hasUntrustedLink = { SymbolicLinks.hasUntrustedLink($0, trusting: SymbolicLinks.trustedOwners) }
         host.isSocketForbidden = { faccessat(AT_FDCWD, $0, W_OK, AT_EACCESS) != 0 && errno == EACCES }
+        host.checkGossipAddress = { GossipAddressSelector($0)?.problem }
         host.inaccessibleDirectories = units.flatMap(\.hiddenDirectories)
         let user = service.flatMap { $0.trySwitchEffectiveUser() ? $0 : nil }
         let configuration: Configuration

@@ -154,6 +154,7 @@ struct RunCommand: AsyncParsableCommand {
             .withStateDirectory(default: defaultDirectory ?? DefaultStateDirectory(file: path).find())
         }
         for error in shared.restoreErrors { logger.error("\(error)") }
+        await configuration.cluster.flatMap { GossipAddressSelector($0) }?.waitForAddress(logger: logger)
         let containers = await Node.initialContainers(for: shared.initialConfiguration, of: Node.containerUpdates)
         if containers == nil, shared.initialConfiguration.docker != nil {
             logger.warning(

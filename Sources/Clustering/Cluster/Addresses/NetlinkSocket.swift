@@ -10,6 +10,11 @@ package final class NetlinkSocket: Sendable {
     private static let routeMessageTypes: (request: UInt16, response: UInt16) = (26, 24)
     /// RTN_LOCAL, and the offset of `rtm_type` in a response.
     private static let localRoute: (type: UInt8, offset: Int) = (2, 23)
+    /// RTM_GETADDR, RTM_NEWADDR and NLMSG_DONE.
+    private static let addressMessageTypes: (request: UInt16, response: UInt16, done: UInt16) = (22, 20, 3)
+    /// The size of a `nlmsghdr`.
+    private static let headerSize: Int = 16
+    private static let maxDatagramSize: Int = 32 << 10
 
     private let socket: CInt
 
@@ -58,6 +63,37 @@ package final class NetlinkSocket: Sendable {
         else { return nil }
         return Array(response[4..<6]) == self.bytes(self.routeMessageTypes.response)
             && response[self.localRoute.offset] == self.localRoute.type
+    }
+
+    /// Returns the `ifaddrmsg` and attributes of each of this host's addresses; nil if the kernel cannot be asked.
+    static func addressMessages() -> [[UInt8]]? {
+        guard let netlink = NetlinkSocket(groups: 0) else { return nil }
+        defer { withExtendedLifetime(netlink) {} }
+        // A `nlmsghdr` with NLM_F_REQUEST and NLM_F_DUMP, and an `ifaddrmsg` for all families.
+        let parts: [[UInt8]] = [
+            self.bytes(UInt32(self.headerSize + 8)), self.bytes(self.addressMessageTypes.request),
+            self.bytes(UInt16(0x301)), Array(repeating: 0, count: 16),
+        ]
+        let request: [UInt8] = parts.flatMap { $0 }
+        guard send(netlink.socket, request, request.count, 0) == request.count else { return nil }
+
+        var messages: [[UInt8]] = []
+        var datagram: [UInt8] = Array(repeating: 0, count: self.maxDatagramSize)
+        // The kernel queues the next datagram of a dump before `recv` returns.
+        while case let count = recv(netlink.socket, &datagram, self.maxDatagramSize, 0), count > 0 {
+            var rest: ArraySlice<UInt8> = datagram.prefix(count)
+            while rest.count >= self.headerSize {
+                let (length, type): (UInt32, UInt16) = rest.withUnsafeBytes {
+                    ($0.loadUnaligned(as: UInt32.self), $0.loadUnaligned(fromByteOffset: 4, as: UInt16.self))
+                }
+                guard type == self.addressMessageTypes.response else {
+                    return type == self.addressMessageTypes.done ? messages : nil
+                }
+                messages.append(Array(rest.prefix(Int(length)).dropFirst(self.headerSize)))
+                rest = rest.dropFirst(max(self.headerSize, (Int(length) + 3) & ~3))
+            }
+        }
+        return nil
     }
 
     private static func routeRequest(for address: IPAddress) -> [UInt8] {

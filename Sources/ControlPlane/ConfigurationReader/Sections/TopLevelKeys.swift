@@ -26,7 +26,8 @@ package enum TopLevelKeys {
         Key("cache_memory", .either(auto, .size(1 << 20...1 << 50))),
     ]
     static let cluster: [Key] = [
-        Key("name", .text), Key("address", gossipAddress), Key("advertise", gossipAddress),
+        Key("name", .text), Key("address", gossipAddress), Key("interface", .string("the name of an interface")),
+        Key("network", .string("a network such as 10.0.0.0/24")), Key("advertise", gossipAddress),
         Key("join", .list(.string("HOST:PORT"))), Key("key_file", .file), Key("insecure", .boolean),
         // Shorter intervals waste packets, and longer ones make in-flight counts stale.
         Key("gossip_interval", .duration(.milliseconds(20) ... .seconds(1))),
