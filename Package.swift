@@ -50,7 +50,7 @@ let systemLibraries: [Target] = libraries.map {
 let groups: KeyValuePairs<String, [Target]> = [
     "Balancer": [
         .target(name: "Balancing", dependencies: ["Base"]),
-        .target(name: "ClusterLimits", dependencies: ["Balancing", "Gossip"]),
+        .target(name: "ClusterLimits", dependencies: ["Balancing", "Base", "Gossip"]),
         .target(name: "Health", dependencies: ["Base"]),
         .target(
             name: "Backends",
