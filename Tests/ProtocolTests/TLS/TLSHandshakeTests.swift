@@ -101,6 +101,20 @@ struct TLSHandshakeTests {
             }
             #expect(try await node.metric(failures("client_gone")) == 0)
             #expect(try await node.metric(#"apus_listener_errors_total{listener="web",reason="client_gone"}"#) == 0)
+
+            // Some of these are reset before the node has accepted them.
+            for _ in 0..<50 {
+                let probe = try node.client()
+                if !header.isEmpty { try probe.send(header) }
+                probe.reset()
+            }
+            let last = try node.client()
+            try last.send(Array(header.utf8) + [0x16, 3, 1])
+            last.finish()
+            try await node.until(failures("client_gone"), is: 1)
+            try await node.until(connections, is: 0)
+            for reason in ["proxy_header", "protocol_error"] { #expect(try await node.metric(failures(reason)) == 0) }
+            #expect(try await node.metric(failures("client_gone")) == 1)
         }
     }
 

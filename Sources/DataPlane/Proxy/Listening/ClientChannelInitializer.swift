@@ -12,12 +12,15 @@ enum ClientChannelInitializer {
     /// The order is PROXY protocol, TLS, then HTTP. ``DownstreamHTTP2Connection`` takes over later if ALPN or the cleartext
     /// preface selects HTTP/2.
     ///
+    /// `peer` is the address from `accept`. The socket no longer reports it once a probe has sent its PROXY header and a
+    /// reset.
+    ///
     /// - Throws: A pipeline error if the channel is already closed.
-    static func configure(_ channel: any Channel, dispatcher: ConnectionDispatcher) throws {
+    static func configure(_ channel: any Channel, from peer: IPAddress?, dispatcher: ConnectionDispatcher) throws {
         let pipeline = channel.pipeline.syncOperations
         let listener = dispatcher.listener
         let proxySources = listener.current.settings.peerPolicy.proxyProtocolPeers
-        let expectsProxyHeader = !proxySources.isEmpty && proxySources.contains(IPAddress(channel.remoteAddress))
+        let expectsProxyHeader = !proxySources.isEmpty && proxySources.contains(peer)
         if expectsProxyHeader { try pipeline.addHandler(ProxyProtocolHeaderDecoder(listener: listener)) }
         if let router = listener.current.settings.tcpRouter {
             guard dispatcher.worker.canAcceptClient, let tls = listener.current.settings.tls else {

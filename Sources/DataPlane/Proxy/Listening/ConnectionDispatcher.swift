@@ -56,7 +56,9 @@ struct ConnectionDispatcher: Sendable {
         self.worker.unloggedFailures.addIfAtConnectionLimit(listener)
         // TLS and overload rejection need a channel pipeline.
         guard listener.current.settings.tls == nil, self.worker.canAcceptClient else {
-            client.serve { try ClientChannelInitializer.configure($0, dispatcher: self) }
+            client.serve {
+                try ClientChannelInitializer.configure($0, from: connection.clientAddress?.address, dispatcher: self)
+            }
             return
         }
         // Check the protocol for each connection, since a reload may have switched the listener between HTTP and TCP.
