@@ -101,19 +101,17 @@ import Testing
         #expect(traces == (hasAddress ? [1, 1] : [0, 0]))
     }
 
-    @Test(arguments: [false, true])
-    func a_greeting_after_a_half_close_is_logged_if_it_is_accepted(isAccepted: Bool) throws {
+    @Test(arguments: [(9, 0), (2_000, 1)])
+    func only_more_than_a_greeting_is_logged_after_a_half_close(bytes: Int, lines: Int) throws {
         let traces = try traces { client, harness in
             let backend = try #require(try harness.accept())
             client.finish()
             harness.settle()
-            backend.send("220 hello")
-            harness.settle()
-            if !isAccepted { client.fail(Self.reset) }
+            backend.send(String(repeating: "a", count: bytes))
             harness.settle()
             backend.finish()
         }
-        #expect(traces == [isAccepted ? 1 : 0, 0])
+        #expect(traces == [lines, 0])
     }
 
     @Test func a_backend_may_reset_a_probe() throws {

@@ -101,7 +101,6 @@ extension TCPProxyStream {
         var failure = side.failure
         if side.side == .client {
             self.recordClientClose()
-            self.stats.hasClientFailed = failure != nil
             self.clientClosedDuringHandshake(failure)
             self.clientSide = nil
             self.backendSide?.stopForwarding()

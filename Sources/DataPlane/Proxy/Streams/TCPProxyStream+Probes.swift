@@ -8,8 +8,8 @@ import Routing
 extension TCPProxyStream {
     /// The nanoseconds within which a probe closes; a silent client that stays longer is waiting for the backend.
     private static let maxProbeDuration: UInt64 = 2_000_000_000
-
-    private var isBrief: Bool { self.worker.now &- self.stats.startedAt < Self.maxProbeDuration }
+    /// The most bytes that count as a greeting; a half-closed client that gets more has come for them.
+    private static let maxGreetingBytes: UInt64 = 1_024
 
     /// Records whether the client, which has half-closed or closed, may have been a probe.
     func recordClientClose() {
@@ -18,7 +18,7 @@ extension TCPProxyStream {
 
         let hasBegunHandshake: Bool = self.clientTLS.map { $0.hasReceivedBytes && !$0.isEstablished } ?? false
         let hasSentData: Bool = self.stats.bytesIn > 0 || self.pendingClientInput != nil || hasBegunHandshake
-        let hasWaited: Bool = self.countsAsInFlight && !self.isBrief
+        let hasWaited: Bool = self.countsAsInFlight && self.worker.now &- self.stats.startedAt > Self.maxProbeDuration
         if !hasSentData, !hasWaited { self.stats.hasClientLeftSilently = true }
     }
 
@@ -33,8 +33,7 @@ extension TCPProxyStream {
 
         // A backend that speaks first also greets probes.
         let isFromLoadBalancer: Bool = self.proxyHeader.map { $0.endpoints == nil } ?? false
-        let wasGreetingRejected: Bool =
-            self.stats.bytesOutAtClientClose == 0 && self.stats.hasClientFailed && self.isBrief
-        return self.stats.bytesOut == 0 || isFromLoadBalancer || wasGreetingRejected
+        let isGreetingLate: Bool = self.stats.bytesOutAtClientClose == 0 && self.stats.bytesOut <= Self.maxGreetingBytes
+        return self.stats.bytesOut == 0 || isFromLoadBalancer || isGreetingLate
     }
 }

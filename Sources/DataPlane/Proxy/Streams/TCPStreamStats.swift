@@ -16,8 +16,6 @@ struct TCPStreamStats {
     var bytesOutAtClientClose: UInt64?
     /// Whether the client closed soon after connecting, without sending data.
     var hasClientLeftSilently: Bool = false
-    /// Whether the client's connection ended with an error, such as a reset.
-    var hasClientFailed: Bool = false
     /// The number of failed backend attempts.
     var retries = 0
     /// The 1-based position of the matched route in its listener; 0 if none matched.
