@@ -105,12 +105,12 @@ package final class ConnectionLimitStateMachine {
     /// A waiter must need a slot of only one of the limits, as with the backends of a pool.
     package func reportUsage(ofAlternatives limits: [LocalConnectionLimit], now: Microseconds) {
         let patience: Microseconds = LimitTiming.heartbeatInterval + coordinatorLink.patience
-        let wasOverdue: [Bool] = limits.map(\.request.isOverdue)
+        let wasOverloaded: [Bool] = limits.map(\.request.isOverloaded)
         SlotRequest.plan(for: limits, memberCount: memberCount, patience: patience, now: now)
 
-        for (limit, wasOverdue) in zip(limits, wasOverdue) {
+        for (limit, wasOverloaded) in zip(limits, wasOverloaded) {
             reportUsageToCoordinator(of: limit)
-            if limit.request.isOverdue != wasOverdue, limit.access != .open {
+            if limit.request.isOverloaded != wasOverloaded, limit.access != .open {
                 output.changedLimitKeys.insert(limit.limitKey)
             }
         }

@@ -24,6 +24,8 @@ final class ConnectionSlotAllocator {
         /// The slots that a distant member keeps.
         var share: Int = 0
         var peakDemand: (current: Int, previous: Int) = (0, 0)
+        /// When the member's latest request ended, or nil while it has any.
+        var idleSince: Microseconds?
         /// Whether the member has a share or, if it is near, whether the shares leave any slots.
         var isHolder: Bool = true
         /// When the member became a holder, or else began to wait for that.
@@ -168,18 +170,12 @@ final class ConnectionSlotAllocator {
 
     /// Updates the shares of distant members from all members' recent demand, and returns their sum.
     private func assignShares(to accounts: [MemberAllocation], limit: Int, now: Microseconds) -> Int {
-        if now >= demandPeriodEnd {
-            let isConsecutive: Bool = now < demandPeriodEnd + LimitTiming.demandPeriod
-            for account in allocations { account.peakDemand = (0, isConsecutive ? account.peakDemand.current : 0) }
-            demandPeriodEnd = now + LimitTiming.demandPeriod
-        }
-        for account in accounts {
-            account.peakDemand.current = max(account.peakDemand.current, min(account.demand, account.claim.limit))
-        }
+        let patience: Microseconds = accounts.reduce(0) { max($0, $1.member.link.patience) }
+        updateRecentDemand(of: accounts, patience: patience, now: now)
         guard accounts.contains(where: { $0.isDistant || $0.share > 0 || !$0.isHolder }) else { return 0 }
 
         // A turn is long enough that a slot spends most of its time in use, not on its way to the next member.
-        let turn: Microseconds = 2 * accounts.reduce(0) { max($0, $1.member.link.patience) }
+        let turn: Microseconds = 2 * patience
         let claimants: [SlotShares.Claimant] = accounts.map {
             SlotShares.Claimant(
                 demand: $0.recentDemand,
@@ -199,6 +195,22 @@ final class ConnectionSlotAllocator {
             (account.share, account.isHolder) = (share, isHolder)
         }
         return shared
+    }
+
+    /// Records each member's peak demand, and forgets that of an idle member while others are waiting.
+    private func updateRecentDemand(of accounts: [MemberAllocation], patience: Microseconds, now: Microseconds) {
+        if now >= demandPeriodEnd {
+            let isConsecutive: Bool = now < demandPeriodEnd + LimitTiming.demandPeriod
+            for account in allocations { account.peakDemand = (0, isConsecutive ? account.peakDemand.current : 0) }
+            demandPeriodEnd = now + LimitTiming.demandPeriod
+        }
+
+        let hasWaiters: Bool = accounts.contains(where: \.isWaiting)
+        for account in accounts {
+            account.peakDemand.current = max(account.peakDemand.current, min(account.demand, account.claim.limit))
+            account.idleSince = account.demand > 0 ? nil : account.idleSince ?? now
+            if hasWaiters, let idleSince = account.idleSince, now - idleSince > patience { account.peakDemand = (0, 0) }
+        }
     }
 
     /// Lets a member pass freed slots to those of its requests that rank before the first one waiting elsewhere.

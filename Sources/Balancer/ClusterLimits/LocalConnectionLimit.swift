@@ -69,7 +69,7 @@ package final class LocalConnectionLimit {
             claim.slotsInUse = slots.enforce(
                 quota: slotQuota,
                 rankCutoff: grant.mayKeepIdleSlots ? .max : cutoff,
-                inFlightLimits: share...(request.isOverdue ? share : room)
+                inFlightLimits: share...(request.isOverloaded ? share : room)
             )
 
             let urgency: SlotRequest.Urgency = access == .taken ? request.urgency : .normal

@@ -16,8 +16,8 @@ struct SlotRequest {
     }
 
     var urgency: Urgency = .normal
-    /// Whether the first waiter has given up on idle slots in other members' shares, so that `queue.limit` applies.
-    var isOverdue: Bool = false
+    /// Whether the queue is overloaded, so that `queue.limit` applies even while other members' shares have idle slots.
+    var isOverloaded: Bool = false
 
     /// Sets the request of each limit.
     static func plan(for limits: [LocalConnectionLimit], memberCount: Int, patience: Microseconds, now: Microseconds) {
@@ -27,8 +27,9 @@ struct SlotRequest {
         // A sticky session or a retry has fewer alternatives than other waiters.
         for case (let rank?, let alternatives) in Dictionary(grouping: limits, by: { $0.queuedRequests?.firstRank }) {
             let position: Microseconds = QueueRank.position(of: rank)
-            let rounds: Int = QueueRank.isNewestFirst(position) ? 1 : min(30, max(0, now - position) / patience)
-            for limit in alternatives { limit.request.isOverdue = rounds > 0 }
+            let isOverloaded: Bool = QueueRank.isNewestFirst(position)
+            let rounds: Int = isOverloaded ? 1 : min(30, max(0, now - position) / patience)
+            for limit in alternatives { limit.request.isOverloaded = isOverloaded }
 
             // The order changes from time to time, so that two nodes do not keep competing for one slot.
             let seed: UInt64 = UInt64(now / LimitTiming.demandPeriod)

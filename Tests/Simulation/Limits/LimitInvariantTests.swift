@@ -70,6 +70,21 @@ import Testing
         #expect(waits[waits.count * 9 / 10] < 0.25)
     }
 
+    @Test(arguments: [0, 1]) func a_distant_node_that_has_become_idle_gives_up_its_share(node: Int) {
+        let scenario = LimitScenario(
+            backends: 2,
+            limit: 3,
+            requestDuration: 0.03,
+            load: 0.6,
+            skew: 1,
+            roundTrip: 0.06,
+            duration: 4
+        )
+        let simulation = LimitSimulation(scenario, drainTime: 0.4)
+        defer { simulation.stop() }
+        #expect(simulation.fillAllSlots(at: node, within: 0.3) == 6)
+    }
+
     @Test(.long, arguments: [false, true]) func a_distant_member_or_throttled_coordinator_delays_nobody_else(
         isThrottled: Bool
     ) {

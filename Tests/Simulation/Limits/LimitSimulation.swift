@@ -65,8 +65,8 @@ final class LimitSimulation {
     }
 
     /// Sends one node more endless requests than there are slots, and returns how many it admits.
-    func fillAllSlots(within time: Double = 0.5) -> Int {
-        let (node, count) = (nodes[nodes.count - 1], scenario.backends * scenario.limit + 1)
+    func fillAllSlots(at index: Int? = nil, within time: Double = 0.5) -> Int {
+        let (node, count) = (nodes[index ?? nodes.count - 1], scenario.backends * scenario.limit + 1)
         node.queue += repeatElement(.init(arrival: now, duration: 1e6, isRetry: false), count: count)
         step(node)
         clock.run(for: time)
