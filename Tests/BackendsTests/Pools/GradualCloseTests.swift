@@ -28,11 +28,11 @@ struct GradualCloseTests {
         return supervisor
     }
 
-    private func drainFirst(in supervisor: PoolSupervisor) {
+    private func drainFirst(in supervisor: PoolSupervisor, hoursAgo: UInt64 = 0) {
         let drain = BackendOverride(
             subject: .init(pool: "main", backend: "a", property: .drain),
             value: 1,
-            time: HybridTime(milliseconds: WallClock.unixMilliseconds),
+            time: HybridTime(milliseconds: WallClock.unixMilliseconds - hoursAgo * 3_600_000),
             originNodeName: "own"
         )
         supervisor.apply([BackendOverrides(drain: drain), BackendOverrides()])
@@ -54,6 +54,18 @@ struct GradualCloseTests {
         drainFirst(in: supervisor)
         supervisor.publishSnapshot()
         #expect(closers.periods == periods)
+    }
+
+    @Test(arguments: [false, true]) func only_an_undrain_restarts_the_deadline(isUndrained: Bool) throws {
+        let closers = Closers()
+        let supervisor = try supervisor("drain_deadline: 9h", closers)
+        defer { supervisor.stop() }
+        drainFirst(in: supervisor, hoursAgo: 2)
+        supervisor.publishSnapshot()
+        if isUndrained { supervisor.apply([BackendOverrides(), BackendOverrides()]) }
+        drainFirst(in: supervisor)
+        supervisor.publishSnapshot()
+        #expect(closers.periods == ["tcpStream a 4-7"] + (isUndrained ? ["tcpStream a 6-9"] : []))
     }
 
     @Test(arguments: [false, true]) func an_undrain_or_a_stop_cancels_the_closers(isStopped: Bool) throws {

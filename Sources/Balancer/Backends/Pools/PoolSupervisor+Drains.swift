@@ -77,8 +77,9 @@ extension SupervisedBackend {
     ///
     /// The result is in Unix milliseconds, or nil without a drain or deadline.
     fileprivate func drainEndUnixMilliseconds(timeout deadline: Duration?) -> UInt64? {
-        let byOperator: UInt64? = self.overrides.isDraining ? self.overrides.drain?.time.milliseconds : nil
-        guard let deadline, let start = byOperator ?? self.selfDrainStartMilliseconds else { return nil }
+        guard let deadline, let start = self.drainStartMilliseconds ?? self.selfDrainStartMilliseconds else {
+            return nil
+        }
         return min(start, self.selfDrainStartMilliseconds ?? start) &+ deadline.nanoseconds / 1_000_000
     }
 }

@@ -283,6 +283,8 @@ package final class PoolSupervisor: @unchecked Sendable {
             guard new != self.backends[index].overrides else { continue }
             if self.backends[index].overrides.isDraining, !new.isDraining { self.recheck(backend: index) }
             self.backends[index].overrides = new
+            let starts: [UInt64?] = [self.backends[index].drainStartMilliseconds, new.drain?.time.milliseconds]
+            self.backends[index].drainStartMilliseconds = new.isDraining ? starts.compactMap(\.self).min() : nil
             isChanged = true
             let metadata: Logger.Metadata = [
                 "weight": "\(self.backends[index].weight)", "draining": "\(new.isDraining)",

@@ -56,6 +56,8 @@ package struct SupervisedBackend: Sendable {
     @Boxed package var drainDeadlineMilliseconds: UInt64?
     /// Whether the backend's own drain is ignored, because too few other backends are up.
     var isSelfDrainIgnored: Bool = false
+    /// The start of an operator's drain in Unix milliseconds, which repeating the command does not move.
+    @Boxed var drainStartMilliseconds: UInt64?
     /// The start of the backend's own drain in Unix milliseconds; nil while its deadlines do not apply.
     @Boxed var selfDrainStartMilliseconds: UInt64?
     /// Whether the backend's TCP streams must be closed.
