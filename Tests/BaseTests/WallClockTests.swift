@@ -16,9 +16,9 @@ import Testing
     @Test func both_formats_show_the_current_second() {
         for _ in 0..<50 {
             var clock = WallClock()
-            let before = time(nil)
+            let before = time_t(WallClock.unixSeconds)
             let milliseconds = clock.refreshReturningMilliseconds()
-            let after = time(nil)
+            let after = time_t(WallClock.unixSeconds)
             #expect((0...999).contains(milliseconds))
             // The second may change during the test.
             let dates = (before...after).map { self.formatted($0, "%a, %d %b %Y %H:%M:%S GMT") }
