@@ -74,4 +74,33 @@ import Testing
             #expect(isExact && simulation.fallbacks.isEmpty, "APUS_SIMULATION_SEED=\(seed): \(scenario)")
         }
     }
+
+    @Test func one_or_two_brief_pauses_keep_limits_exact() {
+        for seed in SeedRunner.seeds(usually: 4).prefix(100) {
+            var scenario = draw(seed: seed)
+            (scenario.stalls.stopped, scenario.stalls.jitter) = (min(0.5, scenario.stalls.stopped), 0)
+            (scenario.stalls.count, scenario.stalls.running, scenario.duration) = (1 + Int(seed % 2), 1, 6)
+            let simulation = run(scenario)
+            let isExact = simulation.admissions.allSatisfy { $0.inFlight <= scenario.limit }
+            #expect(isExact && simulation.fallbacks.isEmpty, "APUS_SIMULATION_SEED=\(seed): \(scenario)")
+        }
+    }
+
+    @Test(arguments: [0, 1]) func long_requests_keep_exact_limits_under_a_cpu_quota(node: Int) {
+        #expect(
+            run(LimitScenario(backends: 1, limit: 3, requestDuration: 3, duration: 14, throttledNode: node)).fallbacks
+                .isEmpty
+        )
+    }
+
+    @Test(arguments: [(0.001, 0.05), (0.05, 0.6)]) func packet_loss_is_no_stall(roundTrip: Double, duration: Double) {
+        let scenario = LimitScenario(
+            backends: 2,
+            requestDuration: duration,
+            roundTrip: roundTrip,
+            loss: 0.05,
+            duration: 14
+        )
+        #expect(run(scenario).fallbacks.isEmpty)
+    }
 }
